@@ -2,12 +2,28 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from zlib import crc32
 
 
 def checksum(*columns: str | int | bytes) -> int:
     """CRC-32 of a row's content."""
     return crc32(b"".join(map(summed, columns)))
+
+
+def entry_checksums(log: str, first: int, type_name: str, values: list[bytes]) -> list[int]:
+    """`checksum(log, position, type_name, value)` of entries in a row, at a third of the price."""
+    form = _entry_form(log, type_name)
+    return [
+        crc32(value, crc32(form % (len(str(position)), position, len(value))))
+        for position, value in enumerate(values, first)
+    ]
+
+
+@lru_cache
+def _entry_form(log: str, type_name: str) -> bytes:
+    before, after = (summed(text).replace(b"%", b"%%") for text in (log, type_name))
+    return before + b"%d:%d" + after + b"%d bytes:"
 
 
 def summed(column: str | int | bytes) -> bytes:

@@ -17,10 +17,12 @@ from __future__ import annotations
 import fcntl
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import ExitStack, closing
+from functools import cache
+from itertools import groupby
 from pathlib import Path
-from zlib import crc32
+from typing import Any
 
 from google.protobuf.message import Message
 
@@ -32,9 +34,9 @@ from nodes.core import (
     Save,
     Started,
     Truncate,
-    one_by_one,
+    saves_of,
 )
-from nodes.host.checksums import checksum, summed
+from nodes.host.checksums import checksum, entry_checksums
 from nodes.host.mark import Mark
 from nodes.host.recovery import FORMAT, Bound, Recovery, Row, StorageDamaged, damaged
 from nodes.host.rpc import MessageTypes
@@ -43,10 +45,10 @@ from nodes.host.tables import SLOTS, Tables, table_of
 __all__ = ["Storage", "StorageDamaged", "StorageFailed", "moved_bound"]
 
 
-CHECKPOINT_PAGES = 1000
+CHECKPOINT_PAGES = 250  # until the first, the log grows, and a sync takes twice as long
 WAL_BYTES_MAX = 8 * 1024 * 1024  # what the log shrinks to after a checkpoint
 
-_PORTIONS = (64, 16, 4, 1)  # rows of a log that one statement inserts
+INSERT_ROWS_MAX = 32  # of one statement; SQLite keeps one compiled for each number of rows
 
 EMPTY_LOG: Bound = (1, 1)
 _NO_ROW: Row = ("", 0)
@@ -83,12 +85,13 @@ def moved_bound(effect: Append | Truncate | Discard, bound: Bound) -> Bound:
     """
     first, following = bound
     match effect:
-        case Append(log, first_index, entries):
-            if first_index != following:
+        case Append():
+            if effect.first_index != following:
                 raise ValueError(
-                    f"append at {first_index} to log {log!r}, whose end is {following}"
+                    f"append at {effect.first_index} to log {effect.log!r}, "
+                    f"whose end is {following}"
                 )
-            return first, following + len(entries)
+            return first, following + len(effect.entries)
         case Truncate(log, from_index):
             if not first <= from_index <= following:
                 raise ValueError(
@@ -236,22 +239,24 @@ class Storage:
         Raises StorageFailed when the disk does not take it, and ValueError, with nothing written,
         for an order that a log cannot carry out: that is a bug of the core.
         """
-        bounds, saves = dict(self._bounds), dict[str, Save]()
+        saves: dict[str, Save] = {}
+        rows: dict[str, Row] = {}
+        bounds, homes = self._bounds.copy(), self._homes
         commits, total = self._commits + 1, self._total
         try:
             self._database.execute("BEGIN IMMEDIATE")
-            for effect in one_by_one(effects):
-                if isinstance(effect, Save):
-                    saves[effect.slot] = effect  # only the last one of a commit counts
-                else:
+            for effect in effects:
+                if isinstance(effect, (Append, Truncate, Discard)):
                     total += self._write_log(effect, bounds)
+                else:  # Only the last one of a commit counts.
+                    saves |= {save.slot: save for save in saves_of(effect)}
             total += self._write_starts(bounds)
-            rows = {slot: self._write_slot(save) for slot, save in saves.items()}
-            total += sum(row[1] - self._rows.get(slot, _NO_ROW)[1] for slot, row in rows.items())
-            homes = self._homes.union(table for table, _ in rows.values())
-            if homes != self._homes:
-                tables = sorted(homes - _ALWAYS_THERE)
-                _put_meta(self._database, "tables", " ".join(tables))
+            for slot, save in saves.items():
+                table, row_checksum = rows[slot] = self._write_slot(save)
+                total += row_checksum - self._rows.get(slot, _NO_ROW)[1]
+                if table not in homes:
+                    homes |= {table}
+                    _put_meta(self._database, "tables", " ".join(sorted(homes - _ALWAYS_THERE)))
             if merged_through is not None:
                 _put_meta(self._database, "merged_through", str(merged_through))
             if self._wiped:
@@ -288,18 +293,26 @@ class Storage:
         )
         match effect:
             case Append():
-                rows = _log_rows(effect)
-                for begin, end in _portions(len(rows)):
-                    marks = ",".join(["(?,?,?,?,?)"] * (end - begin))
-                    self._database.execute(
-                        f"INSERT INTO logs (log, position, type, value, checksum) VALUES {marks}",
-                        [column for row in rows[begin:end] for column in row],
-                    )
-                return sum(row[4] for row in rows)
+                return self._append(effect)
             case Truncate(log):
                 return self._remove_entries("log=? AND position>=?", log, following)
             case Discard(log):
                 return self._remove_entries("log=? AND position<?", log, first)
+
+    def _append(self, effect: Append) -> int:
+        total, first = 0, effect.first_index
+        entry_type: Any
+        for entry_type, entries in groupby(effect.entries, type):
+            values = list(map(entry_type.SerializeToString, entries))
+            type_name = entry_type.DESCRIPTOR.full_name
+            for begin in range(0, len(values), INSERT_ROWS_MAX):
+                portion = values[begin : begin + INSERT_ROWS_MAX]
+                checksums = entry_checksums(effect.log, first, type_name, portion)
+                # sqlite3 binds a bytearray at once; for bytes, it first looks for an adapter.
+                cells = (effect.log, first, type_name, *map(bytearray, portion), *checksums)
+                self._database.execute(_insert_entries(len(portion)), cells)
+                total, first = total + sum(checksums), first + len(portion)
+        return total
 
     def _remove_entries(self, which: str, log: str, position: int) -> int:
         execute, arguments = self._database.execute, (log, position)
@@ -359,27 +372,11 @@ class Storage:
         self._opened.close()
 
 
-def _log_rows(effect: Append) -> list[tuple[str, int, str, bytes, int]]:
-    log, rows = effect.log, []
-    log_summed, types_summed = summed(log), dict[str, bytes]()
-    for position, entry in enumerate(effect.entries, effect.first_index):
-        type_name, value = entry.DESCRIPTOR.full_name, entry.SerializeToString()
-        if type_name not in types_summed:
-            types_summed[type_name] = summed(type_name)
-        columns = log_summed, summed(position), types_summed[type_name], summed(value)
-        rows.append((log, position, type_name, value, crc32(b"".join(columns))))
-    return rows
-
-
-def _portions(count: int) -> Iterator[tuple[int, int]]:
-    """Cuts so many rows into portions that are inserted by one statement each. Python's lock is let
-    go and fought for at each statement, so they are large; and of few sizes, so that SQLite has
-    them compiled."""
-    begin = 0
-    for size in _PORTIONS:
-        while count - begin >= size:
-            yield begin, begin + size
-            begin += size
+@cache
+def _insert_entries(count: int) -> str:
+    """Takes the log, the first position, the type, all values and then all checksums."""
+    rows = ",".join(f"(?1,?2+{row},?3,?{4 + row},?{4 + count + row})" for row in range(count))
+    return f"INSERT OR FAIL INTO logs (log, position, type, value, checksum) VALUES {rows}"
 
 
 def _means_damage(error: Exception) -> bool:

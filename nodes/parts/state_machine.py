@@ -16,6 +16,7 @@ from protos import kv_pb2 as kv
 
 KEYS_SHOWN: Final = 8
 BYTES_SHOWN: Final = 24
+PUT_DONE: Final = kv.CommandResult(put=kv.PutResponse())  # the same for every put
 
 Write = kv.PutRequest | kv.CompareAndSetRequest | kv.AppendRequest | kv.DeleteRequest
 
@@ -31,10 +32,10 @@ class Dump:
     def take(self, bytes_max: float = inf) -> kv.StateMachineState:
         """The next part, of about this size; the last one leaves no values."""
         part, self.part = self.part, kv.StateMachineState()
-        size_bytes = part.ByteSize()
+        taken, size_bytes = part.values, part.ByteSize()
         while self.values and size_bytes < bytes_max:
             key, value = self.values.popitem()
-            part.values[key] = value
+            taken[key] = value
             size_bytes += len(key) + len(value)
         return part
 
@@ -43,9 +44,8 @@ class KvStateMachine:
     """Values by key, and what the clients were told."""
 
     def __init__(self, session_limit: int) -> None:
-        self.values: dict[str, bytes] = {}
+        self.values: dict[str, bytes] = {}  # the key that was written last is at the end
         self.sessions = Sessions(session_limit)
-        self.written: dict[str, None] = {}  # the keys that were written last, the latest at the end
 
     def open_session(self, session: int) -> kv.CommandResult:
         """Opens a session under a number that was never used before."""
@@ -59,7 +59,8 @@ class KvStateMachine:
 
     def latest(self) -> dict[str, bytes]:
         """What the keys hold that were written last, for a view: of each value the start."""
-        return {key: self.values[key][:BYTES_SHOWN] for key in self.written if key in self.values}
+        keys = islice(reversed(self.values), KEYS_SHOWN)
+        return {key: self.values[key][:BYTES_SHOWN] for key in keys}
 
     def dump(self) -> Dump:
         """The whole state, for a snapshot."""
@@ -69,30 +70,25 @@ class KvStateMachine:
         """Replaces the whole state by what `dump` gave."""
         self.values = {key: state.values[key] for key in sorted(state.values)}
         self.sessions.load(state.sessions)
-        self.written = dict.fromkeys(islice(self.values, KEYS_SHOWN))
 
     def execute(self, request: Write) -> kv.CommandResult:
         """Carries out one write, whether or not it was carried out before."""
-        key, result = request.key, kv.CommandResult()
-        current = self.values.get(key)
-        self.written.pop(key, None)
-        self.written[key] = None
-        if len(self.written) > KEYS_SHOWN:
-            del self.written[next(iter(self.written))]
+        key = request.key
+        current = self.values.pop(key, None)
+        if isinstance(request, kv.PutRequest):
+            self.values[key] = request.value
+            return PUT_DONE
+        result = kv.CommandResult()
         match request:
-            case kv.PutRequest():
-                self.values[key] = request.value
-                result.put.SetInParent()
             case kv.AppendRequest():
                 self.values[key] = (current or b"") + request.suffix
                 result.append.length_bytes = len(self.values[key])
             case kv.DeleteRequest():
-                self.values.pop(key, None)
                 result.delete.existed = current is not None
             case kv.CompareAndSetRequest():
                 expected = request.expected if request.HasField("expected") else None
                 if current is not None:
-                    result.compare_and_set.current = current
+                    self.values[key] = result.compare_and_set.current = current
                 result.compare_and_set.swapped = current == expected
                 if current == expected:
                     self.values[key] = request.value

@@ -45,9 +45,9 @@ class RaftLog:
 
     def entry(self, index: int) -> pb.LogEntry:
         """Raises IndexError if the entry is not held."""
-        if not self.base_index < index <= self.last_index:
+        if not 0 < index - self.base_index <= len(self._entries):
             raise IndexError(f"no entry {index} in {self.first_index}..{self.last_index}")
-        return self._entries[index - self.first_index]
+        return self._entries[index - self.base_index - 1]
 
     def tail(self, from_index: int) -> list[pb.LogEntry]:
         """All entries from `from_index` on."""
@@ -77,8 +77,8 @@ class RaftLog:
 
     def append(self, entries: Iterable[pb.LogEntry]) -> None:
         """Adds entries at the end; their indexes must follow on."""
-        for entry in entries:
-            assert entry.index == self.last_index + 1, "a log has no holes"
+        for index, entry in enumerate(entries, self.last_index + 1):
+            assert entry.index == index, "a log has no holes"
             self._entries.append(entry)
 
     def truncate(self, from_index: int) -> None:

@@ -104,9 +104,8 @@ class Raft(Reads):
 
     def apply(self, entry: pb.LogEntry) -> None:
         super().apply(entry)
-        content = entry.SerializeToString(deterministic=True)
-        chained = self.digest.to_bytes(8, "big") + content
-        self.digest = int.from_bytes(hashlib.blake2b(chained, digest_size=8).digest(), "big")
+        chained = self.digest.to_bytes(8) + entry.SerializeToString()
+        self.digest = int.from_bytes(hashlib.blake2b(chained, digest_size=8).digest())
         if not entry.HasField("command"):
             return
         result = self.apply_once(entry.command, entry.index)
