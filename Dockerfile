@@ -8,10 +8,10 @@ ENV PYTHONUTF8=1 \
     GRPC_ENABLE_FORK_SUPPORT=0 \
     MALLOC_ARENA_MAX=1
 
-# Of the project's dependencies a node needs gRPC and protobuf alone; the rest is for the `lab` command.
+# Of the project's dependencies a node needs gRPC, hpack and protobuf alone; the rest is for the `lab` command.
 WORKDIR /app
 COPY requirements.txt ./
-RUN awk '/^(grpcio(-health-checking|-reflection)?|protobuf|typing-extensions)==/,!/\\$/' requirements.txt > node.txt \
+RUN awk '/^(grpcio(-health-checking|-reflection)?|hpack|protobuf|typing-extensions)==/,!/\\$/' requirements.txt > node.txt \
     && pip install --no-cache-dir --disable-pip-version-check --root-user-action=ignore \
         --no-deps --require-hashes -r node.txt \
     && rm *.txt

@@ -194,7 +194,7 @@ class RequestFrame(_message.Message):
     def __init__(self, call: _Optional[int] = ..., method: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., lamport: _Optional[int] = ..., message: _Optional[str] = ..., part: _Optional[bytes] = ..., more: _Optional[bool] = ..., abandoned: _Optional[bool] = ...) -> None: ...
 
 class ResponseFrame(_message.Message):
-    __slots__ = ("call", "lamport", "message", "part", "more", "status", "details", "abandoned")
+    __slots__ = ("call", "lamport", "message", "part", "more", "status", "details")
     CALL_FIELD_NUMBER: _ClassVar[int]
     LAMPORT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
@@ -202,7 +202,6 @@ class ResponseFrame(_message.Message):
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     DETAILS_FIELD_NUMBER: _ClassVar[int]
-    ABANDONED_FIELD_NUMBER: _ClassVar[int]
     call: int
     lamport: int
     message: str
@@ -210,5 +209,4 @@ class ResponseFrame(_message.Message):
     more: bool
     status: int
     details: str
-    abandoned: bool
-    def __init__(self, call: _Optional[int] = ..., lamport: _Optional[int] = ..., message: _Optional[str] = ..., part: _Optional[bytes] = ..., more: _Optional[bool] = ..., status: _Optional[int] = ..., details: _Optional[str] = ..., abandoned: _Optional[bool] = ...) -> None: ...
+    def __init__(self, call: _Optional[int] = ..., lamport: _Optional[int] = ..., message: _Optional[str] = ..., part: _Optional[bytes] = ..., more: _Optional[bool] = ..., status: _Optional[int] = ..., details: _Optional[str] = ...) -> None: ...

@@ -7,9 +7,10 @@ of powers that a runtime gives to the fault controller.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar
+from functools import cache
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeVar
 
 from nodes.parts.fact import fact
 
@@ -50,13 +51,20 @@ class Indeterminate(Exception):
 def definite(response: Message) -> Message:
     """The response, unless the node declined in it (protos/node.proto). Raises Refused or
     Indeterminate then."""
-    fields = response.DESCRIPTOR.fields_by_name
     declined: Any = response
-    if "refused" in fields and response.HasField("refused"):
-        raise Refused(declined.refused.reason, declined.refused.hint or None, response)
-    if "outcome_unknown" in fields and response.HasField("outcome_unknown"):
+    for way in _ways_to_decline(response.DESCRIPTOR):
+        if not response.HasField(way):
+            continue
+        if way == "refused":
+            raise Refused(declined.refused.reason, declined.refused.hint or None, response)
         raise Indeterminate(declined.outcome_unknown.reason, response)
     return response
+
+
+@cache
+def _ways_to_decline(descriptor: Any) -> tuple[str, ...]:
+    fields = descriptor.fields_by_name
+    return tuple(way for way in ("refused", "outcome_unknown") if way in fields)
 
 
 class RuntimeFailure(Exception):
@@ -110,8 +118,7 @@ class NodeState(StrEnum):
 Stream = Literal["upstream", "downstream"]
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Link:
+class Link(NamedTuple):
     """The connections that `source` opens to `target`. Its proxy is called `source->target`."""
 
     source: NodeId

@@ -79,10 +79,9 @@ class ByHandClient:
 
     def __init__(self, nodes: tuple[NodeId, ...], session: str) -> None:
         self.nodes = nodes
-        self._channels = Channels()
+        self._channels = Channels(session)
         protos = load_protos(os.environ["FAULTLAB_PROTOS"].split(","))
         self._rpc = RpcClient(
-            session,
             methods_of(protos),
             self._channels,
             lambda node: f"{PROXY_HOST}:{link_port(CLIENT, node)}",

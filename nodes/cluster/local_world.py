@@ -36,6 +36,7 @@ class LocalWorld(RealWorld[NodeProcess]):
     ) -> None:
         super().__init__(spec, folder, events=events)
         self._prefer_real_proxy = proxy
+        self._client_links = {node: Link(CLIENT, node) for node in spec.node_ids}
         self._proxy: ProxyServer | None = None
         self._fork_server: ForkServer | None = None
 
@@ -134,7 +135,7 @@ class LocalWorld(RealWorld[NodeProcess]):
 
     def client_address(self, node: NodeId) -> str:
         """Where the link `client->node` begins."""
-        return self.network.link_address(Link(CLIENT, node))
+        return self.network.link_address(self._client_links[node])
 
     def data_folder(self, node: NodeId) -> Path:
         """The node's disk."""

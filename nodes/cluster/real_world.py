@@ -67,13 +67,12 @@ class RealWorld(ABC, Generic[M]):
     def __init__(self, spec: ClusterSpec, folder: Path, *, events: bool) -> None:
         self.spec = spec
         self.session = secrets.token_hex(8)
-        self.channels = Channels()
+        self.channels = Channels(self.session)
         self._token = secrets.token_urlsafe(32)
         protos = load_protos(spec.protos)
         self.control = ControlClient(self._token, self.channels, MessageTypes(protos))
         self.client_faults = RpcFaults()
         self._client = RpcClient(
-            self.session,
             methods_of(protos),
             self.channels,
             self.client_address,
@@ -263,9 +262,11 @@ class RealWorld(ABC, Generic[M]):
 
     # ----------------------------------------------------------------------- to links and to hosts
 
-    async def call(self, node: NodeId, request: Message, *, timeout_ms: int) -> Message:
+    def call(
+        self, node: NodeId, request: Message, *, timeout_ms: int
+    ) -> Coroutine[Any, Any, Message]:
         """A client's request, over the link `client->node`. Raises Refused or Indeterminate."""
-        return await self._client.call(node, request, timeout_ms=timeout_ms)
+        return self._client.call(node, request, timeout_ms=timeout_ms)
 
     async def look(
         self, node: NodeId, *, timeout_ms: int

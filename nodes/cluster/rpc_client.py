@@ -7,34 +7,40 @@ did not happen, Indeterminate when nobody can say.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Mapping
-from typing import TypeVar
+from typing import Any, NoReturn, TypeVar
 
-import grpc
 from google.protobuf.message import DecodeError, Message
 
 from nodes.cluster.api import CLIENT, Indeterminate, Refused, RuntimeFailure, definite
 from nodes.core import NodeId, Param
-from nodes.host.carriers import CallBroken, Carried, Carrier, UnaryCarrier
-from nodes.host.faults_rpc import Fate, RpcFaults
-from nodes.host.headers import TOKEN, CallHeader
-from nodes.host.rpc import RECEIVE_BYTES_MAX, MessageTypes, Method, Methods, control_methods
+from nodes.host.carriers import NEVER_CONNECTED, Carrier
+from nodes.host.faults_rpc import RpcFaults
+from nodes.host.headers import TOKEN
+from nodes.host.rpc import (
+    RECEIVE_BYTES_MAX,
+    CallBroken,
+    MessageTypes,
+    Methods,
+    Status,
+    control_methods,
+)
 from nodes.host.stream_client import StreamCarrier
 from nodes.host.text import printable
 from nodes.host.transports import TRANSPORT_DEFAULT, TransportKind, transport_of
+from nodes.host.unary_client import UnaryCarrier
 from protos import node_pb2
 
 _Response = TypeVar("_Response", bound=Message)
 
-# gRPC says this only when no connection could be made, so that nothing was sent.
-_NEVER_CONNECTED = "failed to connect to all addresses"
 # The receiver's own words when a message exceeds its cap: the server's, before the core saw it.
 _TOO_LARGE_FOR_SERVER = "SERVER: Received message larger"
 _SURELY_NOT_SERVED = frozenset(
     {
-        grpc.StatusCode.UNAUTHENTICATED,  # another session's node, or a wrong token
-        grpc.StatusCode.FAILED_PRECONDITION,
-        grpc.StatusCode.UNIMPLEMENTED,
+        Status.UNAUTHENTICATED,  # another session's node, or a wrong token
+        Status.FAILED_PRECONDITION,
+        Status.UNIMPLEMENTED,
     }
 )
 
@@ -42,23 +48,22 @@ _SURELY_NOT_SERVED = frozenset(
 class Channels:
     """Carriers by address, made when first used. Use it on one loop only."""
 
-    def __init__(self) -> None:
+    def __init__(self, session: str) -> None:
+        self._session = session
         self._unary: dict[str, UnaryCarrier] = {}
         self._streams: dict[str, StreamCarrier] = {}
 
     def unary(self, address: str) -> UnaryCarrier:
         """Calls that address one by one."""
-        carrier = self._unary.get(address)
-        if carrier is None:
-            carrier = self._unary[address] = UnaryCarrier(address)
-        return carrier
+        if address not in self._unary:
+            self._unary[address] = UnaryCarrier(address, CLIENT, self._session)
+        return self._unary[address]
 
-    def stream(self, address: str, session: str) -> Carrier:
-        """Calls that address, as a client of this session, on one stream."""
-        carrier = self._streams.get(address)
-        if carrier is None:
-            carrier = self._streams[address] = StreamCarrier(address, CLIENT, session)
-        return carrier
+    def stream(self, address: str) -> Carrier:
+        """Calls that address on one stream."""
+        if address not in self._streams:
+            self._streams[address] = StreamCarrier(address, CLIENT, self._session)
+        return self._streams[address]
 
     async def drop(self, address: str) -> None:
         """Nobody listens there any more."""
@@ -79,18 +84,15 @@ class RpcClient:
 
     def __init__(
         self,
-        session: str,
         methods: Methods,
         channels: Channels,
         address_of: Callable[[NodeId], str],
         transport: TransportKind = TRANSPORT_DEFAULT,
         faults: RpcFaults | None = None,
     ) -> None:
-        self._session = session
         self._methods = methods
-        self._channels = channels
+        self._carrier_to = channels.stream if transport == "stream" else channels.unary
         self._address_of = address_of
-        self._transport = transport
         self._faults = faults or RpcFaults()
         self._calls = 0
 
@@ -99,53 +101,44 @@ class RpcClient:
         method = self._methods.get(type(request))
         if method is None:
             raise TypeError(f"{request.DESCRIPTOR.full_name} is no request of this lab")
-        size_bytes = request.ByteSize()
-        if size_bytes > RECEIVE_BYTES_MAX:
-            raise Refused(
-                f"the request has {size_bytes} bytes, and {node} takes {RECEIVE_BYTES_MAX} at most"
-            )
         self._calls += 1
+        message, fate = f"{CLIENT}-{self._calls}", self._faults.draw(node)
+        began_s, rest_ms = time.monotonic(), timeout_ms - fate.hold_ms
+        if fate.lose_request or rest_ms <= 0:
+            await _time_out(node, began_s, timeout_ms)
+        if fate.hold_ms:
+            await asyncio.sleep(fate.hold_ms / 1000)
+        carrier = self._carrier_to(self._address_of(node))
+        ended: asyncio.Future[Any] = asyncio.Future()
+
+        def done(outcome: Message | CallBroken, _lamport: int, _message: str) -> None:
+            if not ended.done():
+                ended.set_result(outcome)
+
         # Clients have no Lamport clock of their own: 0 orders them before whatever comes of it.
-        header = CallHeader(CLIENT, self._session, 0, f"{CLIENT}-{self._calls}")
+        if fate.duplicate:
+            carrier.begin(method, request, 0, message, rest_ms, lambda *_: None)
+        call = carrier.begin(method, request, 0, message, rest_ms, done)
         try:
-            fate = self._faults.draw(node)
-            carried = await befall(fate, self._carrier(node), method, request, header, timeout_ms)
-        except CallBroken as broken:
-            raise outcome_of(broken, node, timeout_ms) from broken
-        return definite(carried.response)
+            outcome = await ended
+        except asyncio.CancelledError:
+            carrier.abandon(call)
+            raise
+        if type(outcome) is CallBroken:
+            if (size_bytes := request.ByteSize()) > RECEIVE_BYTES_MAX:
+                raise Refused(
+                    f"the request has {size_bytes} bytes, "
+                    f"and {node} takes {RECEIVE_BYTES_MAX} at most"
+                )
+            raise outcome_of(outcome, node, timeout_ms) from outcome
+        if fate.lose_response:
+            await _time_out(node, began_s, timeout_ms)
+        return definite(outcome)
 
-    def _carrier(self, node: NodeId) -> Carrier:
-        address = self._address_of(node)
-        if self._transport == "stream":
-            return self._channels.stream(address, self._session)
-        return self._channels.unary(address)
 
-
-async def befall(
-    fate: Fate,
-    carrier: Carrier,
-    method: Method,
-    request: Message,
-    header: CallHeader,
-    timeout_ms: float,
-) -> Carried:
-    """A client's call, with what its fate does to it. Raises CallBroken."""
-    loop = asyncio.get_running_loop()
-    deadline_s = loop.time() + timeout_ms / 1000
-    too_late = CallBroken(grpc.StatusCode.DEADLINE_EXCEEDED, "")
-    if fate.lose_request or fate.hold_ms >= timeout_ms:
-        await asyncio.sleep(timeout_ms / 1000)
-        raise too_late
-    if fate.hold_ms:
-        await asyncio.sleep(fate.hold_ms / 1000)
-    rest_ms = timeout_ms - fate.hold_ms
-    if fate.duplicate:
-        carrier.begin(method, request, header, rest_ms, lambda _: None)
-    carried = await carrier.call(method, request, header, rest_ms)
-    if fate.lose_response:
-        await asyncio.sleep(deadline_s - loop.time())
-        raise too_late
-    return carried
+async def _time_out(node: NodeId, began_s: float, timeout_ms: int) -> NoReturn:
+    await asyncio.sleep(began_s + timeout_ms / 1000 - time.monotonic())
+    raise outcome_of(CallBroken(Status.DEADLINE_EXCEEDED, ""), node, timeout_ms)
 
 
 def client_transport(params: Mapping[str, Param]) -> TransportKind:
@@ -160,11 +153,11 @@ def client_transport(params: Mapping[str, Param]) -> TransportKind:
 def outcome_of(broken: CallBroken, node: NodeId, timeout_ms: int) -> Refused | Indeterminate:
     """What a failed call means for the one who made it."""
     code, details = broken.code, printable(broken.details)
-    if code is grpc.StatusCode.DEADLINE_EXCEEDED:
+    if code is Status.DEADLINE_EXCEEDED:
         return Indeterminate(f"no response from {node} within {timeout_ms} ms")
-    if code is grpc.StatusCode.UNAVAILABLE and details.startswith(_NEVER_CONNECTED):
+    if code is Status.UNAVAILABLE and details.startswith(NEVER_CONNECTED):
         return Refused(f"{node} cannot be reached")
-    if code is grpc.StatusCode.RESOURCE_EXHAUSTED and details.startswith(_TOO_LARGE_FOR_SERVER):
+    if code is Status.RESOURCE_EXHAUSTED and details.startswith(_TOO_LARGE_FOR_SERVER):
         return Refused(f"the request is too large for {node}")
     if code in _SURELY_NOT_SERVED:
         return Refused(f"{node} refuses: {details}")
@@ -190,7 +183,7 @@ class ControlClient:
                 address, node_pb2.ViewRequest(), node_pb2.ViewResponse, timeout_ms
             )
         except CallBroken as error:
-            if error.code is grpc.StatusCode.INVALID_ARGUMENT:
+            if error.code is Status.INVALID_ARGUMENT:
                 raise RuntimeFailure(f"{node}: {printable(error.details)}") from error
             return None
         if response.node_id != node:
@@ -266,8 +259,8 @@ class ControlClient:
     async def _call(
         self, address: str, request: Message, response_type: type[_Response], timeout_ms: int
     ) -> _Response:
-        carried = await self._channels.unary(address).call_with(
+        response, _ = await self._channels.unary(address).call(
             self._methods[type(request)], request, self._metadata, timeout_ms
         )
-        assert isinstance(carried.response, response_type)
-        return carried.response
+        assert isinstance(response, response_type)
+        return response

@@ -11,6 +11,7 @@ from typing import Literal
 
 from nodes import timeline
 from nodes.core import NodeId, NoteValue
+from nodes.host.headers import LAMPORT_MAX
 from nodes.host.recorder import Recorder
 
 MessageType = Literal["request", "response"]
@@ -38,18 +39,23 @@ class Causality:
 
     def sent(self, message: str, to: NodeId, rpc: str, what: MessageType, fault: str = "") -> int:
         """Returns the Lamport time that the message must carry."""
-        fields: dict[str, NoteValue] = {"message": message, "to": to, "rpc": rpc, "type": what}
         if fault:
-            fields["fault"] = fault
-        return self.happened(timeline.SENT, fields)
+            fields = {"message": message, "to": to, "rpc": rpc, "type": what, "fault": fault}
+            return self.happened(timeline.SENT, fields)
+        self._lamport = lamport = self._lamport + 1
+        self._recorder.record(lamport, (timeline.SENT, "to", to, rpc, what), message)
+        return lamport
 
     def received(
         self, message: str, source: NodeId, rpc: str, what: MessageType, lamport: int
     ) -> None:
         """`lamport` is the time that the message carried."""
-        self._lamport = max(self._lamport, lamport)
-        fields = {"message": message, "from": source, "rpc": rpc, "type": what}
-        self.happened(timeline.RECEIVED, fields)
+        if lamport > self._lamport:
+            self._lamport = max(self._lamport, min(lamport, LAMPORT_MAX))
+        self._lamport += 1
+        self._recorder.record(
+            self._lamport, (timeline.RECEIVED, "from", source, rpc, what), message
+        )
 
     def failed(self, message: str, to: NodeId, rpc: str, reason: str) -> None:
         """A request of ours got no response."""

@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
-import grpc
-import grpc.aio
 from google.protobuf.message import Message
 
 from nodes.core import NodeId
@@ -21,7 +19,7 @@ from nodes.host.faults_rpc import RpcFaults
 from nodes.host.headers import TOKEN, token_holds
 from nodes.host.process import DurableStorage, Host
 from nodes.host.recorder import Recorder
-from nodes.host.rpc import Method
+from nodes.host.rpc import CallBroken, Method, Status
 from nodes.host.text import printable
 from protos import node_pb2
 
@@ -59,19 +57,18 @@ class Control:
             node_pb2.StopRequest: self._end,
         }
 
-    async def serve(
-        self, method: Method, request: Message, context: grpc.aio.ServicerContext[Any, Any]
-    ) -> Message:
-        """UNAUTHENTICATED without the token, INVALID_ARGUMENT for values that make no sense."""
-        if not token_holds(context.invocation_metadata(), self._token):
-            await context.abort(
-                grpc.StatusCode.UNAUTHENTICATED,
-                f"{method.name} needs the lab session's token in the metadata {TOKEN}",
-            )
+    def admit(self, method: Method, metadata: Iterable[tuple[str, str]]) -> None:
+        """Raises CallBroken unless the call carries the token."""
+        if not token_holds(metadata, self._token):
+            why = f"{method.name} needs the lab session's token in the metadata {TOKEN}"
+            raise CallBroken(Status.UNAUTHENTICATED, why)
+
+    def answer(self, method: Method, request: bytes) -> Message:
+        """Raises DecodeError, and CallBroken for values that make no sense."""
         try:
-            return self._answers[type(request)](request)
+            return self._answers[method.request_type](method.request_type.FromString(request))
         except ValueError as error:
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, printable(str(error)))
+            raise CallBroken(Status.INVALID_ARGUMENT, printable(str(error))) from error
 
     def _view(self, _: node_pb2.ViewRequest) -> node_pb2.ViewResponse:
         core = self._host.core

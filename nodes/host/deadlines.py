@@ -1,47 +1,51 @@
-"""Deadlines of many calls on one timer: nearly every call ends long before its own."""
+"""Many deadlines on one timer of the loop: nearly all are dropped or moved long before they end."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from math import inf
+from time import monotonic
+from typing import Generic, TypeVar
+
+_Key = TypeVar("_Key")
 
 
-class Deadlines:
-    """`expire` gets the number of each call whose time is up. Make it on the running loop."""
+class Deadlines(Generic[_Key]):
+    """`expire` gets each key whose time is up, the earliest first."""
 
-    def __init__(self, expire: Callable[[int], None]) -> None:
-        self._loop = asyncio.get_running_loop()
+    def __init__(self, expire: Callable[[_Key], None]) -> None:
         self._expire = expire
-        self._ends_s: dict[int, float] = {}
+        self._ends_s: dict[_Key, float] = {}
         self._timer: asyncio.TimerHandle | None = None
+        self._looks_s = inf
 
-    def set(self, call: int, timeout_ms: float) -> None:
-        """From now on."""
-        ends_s = self._ends_s[call] = self._loop.time() + timeout_ms / 1000
-        if self._timer is None or ends_s < self._timer.when():
+    def set(self, key: _Key, ends_s: float) -> None:
+        """In monotonic time."""
+        self._ends_s[key] = ends_s
+        if ends_s < self._looks_s:
             self._look_at(ends_s)
 
-    def drop(self, call: int) -> None:
-        """The call has ended. No harm if it had no deadline."""
-        self._ends_s.pop(call, None)
+    def drop(self, key: _Key) -> None:
+        """No harm if it has no deadline."""
+        self._ends_s.pop(key, None)
 
     def close(self) -> None:
         """Drops all."""
         self._ends_s.clear()
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
+        self._look_at(inf)
 
     def _look_at(self, time_s: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._loop.call_at(time_s, self._look)
+        self._timer, self._looks_s = None, time_s
+        if time_s < inf:
+            self._timer = asyncio.get_running_loop().call_later(time_s - monotonic(), self._look)
 
     def _look(self) -> None:
-        self._timer = None
-        now_s = self._loop.time()
-        for call in [call for call, ends_s in self._ends_s.items() if ends_s <= now_s]:
-            del self._ends_s[call]
-            self._expire(call)
-        if self._ends_s:
-            self._look_at(min(self._ends_s.values()))
+        now_s, ends_s = monotonic(), self._ends_s
+        for key in sorted((key for key in ends_s if ends_s[key] <= now_s), key=ends_s.__getitem__):
+            if ends_s.get(key, inf) <= now_s:  # unless an earlier one has dropped or moved it
+                del ends_s[key]
+                self._expire(key)
+        self._look_at(min(ends_s.values(), default=inf))

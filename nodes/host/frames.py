@@ -6,9 +6,8 @@ small ones pass between its parts.
 
 from __future__ import annotations
 
-import asyncio
 from collections import deque
-from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from nodes.host.rpc import RECEIVE_BYTES_MAX
@@ -16,6 +15,7 @@ from protos import node_pb2
 
 PART_BYTES = 32 * 1024
 BATCH_BYTES = 64 * 1024  # a batch is closed once it has this many
+BATCH_CALLS = 128  # or this many messages
 
 Frame = TypeVar("Frame", node_pb2.RequestFrame, node_pb2.ResponseFrame)
 _Batch = TypeVar("_Batch", node_pb2.RequestFrames, node_pb2.ResponseFrames)
@@ -25,81 +25,100 @@ class FramesBroken(Exception):
     """The other end does not keep to the rules. One line."""
 
 
-class _Waiting(NamedTuple):
-    call: int
-    fields: dict[str, Any]
-    payload: bytes
+@dataclass(slots=True, eq=False)
+class _Filled:
+    """A batch that has not left yet; `size_bytes` counts its messages."""
+
+    batch: Any
+    frames: Any
+    calls: list[int]
+    size_bytes: int = 0
 
 
 class Outgoing(Generic[_Batch]):
-    """Messages of calls that wait to be written, first come first served.
+    """Messages of calls that wait to be written, first come first served. A small one goes straight
+    into the batch in which it will leave."""
 
-    `wanted` says of a call whether anybody still waits for it; what nobody does is dropped.
-    """
-
-    def __init__(self, batch_type: type[_Batch], wanted: Callable[[int], bool]) -> None:
+    def __init__(self, batch_type: type[_Batch]) -> None:
         self._batch_type: type[_Batch] = batch_type
-        self._wanted = wanted
-        self._small: deque[_Waiting] = deque()
-        self._large: deque[_Waiting] = deque()
+        self._batches: deque[_Filled] = deque()
+        self._large: deque[tuple[Any, bytes]] = deque()  # the first frame, the whole message
         self._sent_bytes = 0  # of the first large one
-        self._filled: asyncio.Future[None] | None = None
+        self.count = 0
         self.waiting_bytes = 0
 
-    def put(self, call: int, payload: bytes, **fields: Any) -> None:
-        """A message, with what its first frame says beside it."""
-        waiting = _Waiting(call, fields, payload)
-        (self._small if len(payload) <= PART_BYTES else self._large).append(waiting)
-        self.waiting_bytes += len(payload)
-        if self._filled is not None and not self._filled.done():
-            self._filled.set_result(None)
+    def put(self, call: int, payload: bytes) -> Any:
+        """Returns the message's first frame, for the caller to fill in what goes with it."""
+        size_bytes = len(payload)
+        self.count += 1
+        self.waiting_bytes += size_bytes
+        if size_bytes > PART_BYTES:
+            self._large.append((self._batch_type().frames.add(call=call), payload))
+            return self._large[-1][0]
+        last = self._batches[-1] if self._batches else None
+        if last is None or last.size_bytes >= BATCH_BYTES or len(last.calls) >= BATCH_CALLS:
+            batch = self._batch_type()
+            self._batches.append(last := _Filled(batch, batch.frames, []))
+        last.calls.append(call)
+        frame = last.frames.add()
+        frame.call = call
+        if payload:
+            last.size_bytes += size_bytes
+            frame.part = payload
+        return frame
 
-    @property
-    def count(self) -> int:
-        """How many wait."""
-        return len(self._small) + len(self._large)
+    def withdraw(self, call: int) -> bool:
+        """Drops the message, if it still waits. A receiver that has a part of it is told."""
+        for filled in self._batches:
+            if call in filled.calls:
+                place = filled.calls.index(call)
+                size_bytes = len(filled.frames[place].part)
+                del filled.calls[place], filled.frames[place]
+                filled.size_bytes -= size_bytes
+                # Protobuf frees nothing of a message before it frees all of it.
+                filled.batch = self._batch_type(frames=filled.frames)
+                filled.frames = filled.batch.frames
+                if not filled.calls:
+                    self._batches.remove(filled)
+                self._gone(1, size_bytes)
+                return True
+        for place, (first, payload) in enumerate(self._large):
+            if first.call == call:
+                del self._large[place]
+                self._gone(1, len(payload))
+                if place == 0 and self._sent_bytes:  # before any part of the next large one
+                    self._sent_bytes = 0
+                    batch = self._batch_type(frames=[{"call": call, "abandoned": True}])
+                    self._batches.appendleft(_Filled(batch, batch.frames, [call]))
+                    self.count += 1
+                return True
+        return False
 
-    async def next(self) -> _Batch:
-        """What is to be written next; waits until there is something."""
-        while True:
-            batch = self._take()
-            if batch.frames:
-                return batch
-            self._filled = asyncio.get_running_loop().create_future()
-            await self._filled
-
-    def _take(self) -> _Batch:
-        batch: _Batch = self._batch_type()
-        size_bytes = 0
-        while self._small and size_bytes < BATCH_BYTES:
-            call, fields, payload = self._small.popleft()
-            self.waiting_bytes -= len(payload)
-            if "abandoned" in fields or self._wanted(call):
-                batch.frames.add(call=call, part=payload, **fields)
-                size_bytes += len(payload)
-        self._take_part(batch)
+    def take(self) -> _Batch:
+        """The next batch. It has a part of what is large, so that small ones cannot hold it up."""
+        batch: _Batch
+        if self._batches:
+            filled = self._batches.popleft()
+            batch = filled.batch
+            self._gone(len(filled.calls), filled.size_bytes)
+        else:
+            batch = self._batch_type()
+        if self._large:
+            first, payload = self._large[0]
+            begin, end = self._sent_bytes, self._sent_bytes + PART_BYTES
+            frame = batch.frames.add(call=first.call, part=payload[begin:end])
+            if begin == 0:
+                frame.MergeFrom(first)
+            frame.more = end < len(payload)
+            self._sent_bytes = end if frame.more else 0
+            if not frame.more:
+                self._large.popleft()
+                self._gone(1, len(payload))
         return batch
 
-    def _take_part(self, batch: _Batch) -> None:
-        """One part of what is large, at least, so that small ones cannot hold it up for ever."""
-        while self._large:
-            call, fields, payload = self._large[0]
-            begin, end = self._sent_bytes, self._sent_bytes + PART_BYTES
-            wanted = self._wanted(call)
-            if wanted:
-                more = end < len(payload)
-                head = fields if begin == 0 else {}
-                batch.frames.add(call=call, part=payload[begin:end], more=more, **head)
-                self._sent_bytes = end
-                if more:
-                    return
-            elif begin:
-                batch.frames.add(call=call, abandoned=True)
-            self._large.popleft()
-            self._sent_bytes = 0
-            self.waiting_bytes -= len(payload)
-            if wanted:
-                return
+    def _gone(self, count: int, size_bytes: int) -> None:
+        self.count -= count
+        self.waiting_bytes -= size_bytes
 
 
 class Arrived(NamedTuple, Generic[Frame]):
@@ -114,19 +133,19 @@ class Incoming(Generic[Frame]):
     """Puts messages together again that come in parts."""
 
     def __init__(self) -> None:
-        self._first: Frame | None = None
+        self.first: Frame | None = None  # of the message that is coming in parts
         self._payload = bytearray()
         self._size_bytes = 0
 
     def take(self, frame: Frame) -> Arrived[Frame] | None:
         """The message that is complete now, if one is. Raises FramesBroken."""
-        first = self._first
+        first = self.first
         if first is None or first.call != frame.call:
             if not frame.more:
                 return Arrived(frame, frame.part, len(frame.part))
             if first is not None:
                 raise FramesBroken(f"calls {first.call} and {frame.call} both come in parts")
-            first = self._first = frame
+            first = self.first = frame
         self._size_bytes += len(frame.part)
         if self._size_bytes <= RECEIVE_BYTES_MAX:
             self._payload += frame.part
@@ -141,6 +160,6 @@ class Incoming(Generic[Frame]):
 
     def forget(self, call: int) -> None:
         """The rest of this message will not come."""
-        if self._first is not None and self._first.call == call:
-            self._first, self._size_bytes = None, 0
+        if self.first is not None and self.first.call == call:
+            self.first, self._size_bytes = None, 0
             self._payload.clear()

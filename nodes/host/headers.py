@@ -6,9 +6,8 @@ from _operator import _compare_digest as compare_digest  # hmac's, without OpenS
 from collections.abc import Iterable
 from typing import NamedTuple
 
-import grpc
-
 from nodes.core import NodeId
+from nodes.host.rpc import Status
 from nodes.host.text import printable
 
 NODE = "faultlab-node"
@@ -62,21 +61,21 @@ def _lamport(text: str) -> int:
 
 def refusal(
     header: CallHeader, session: str, known: frozenset[NodeId]
-) -> tuple[grpc.StatusCode, str] | None:
+) -> tuple[Status, str] | None:
     """Why a call must not reach the core; None when it may."""
     if not header.session:
         return (
-            grpc.StatusCode.UNAUTHENTICATED,
+            Status.UNAUTHENTICATED,
             f"the call names no lab session: set the metadata {SESSION}",
         )
     if not compare_digest(header.session.encode(), session.encode()):
         return (
-            grpc.StatusCode.FAILED_PRECONDITION,
+            Status.FAILED_PRECONDITION,
             "this node belongs to another lab session than the caller",
         )
     if header.node not in known:
         return (
-            grpc.StatusCode.FAILED_PRECONDITION,
+            Status.FAILED_PRECONDITION,
             f"{printable(header.node)!s:.40} is neither a peer of this node nor a client",
         )
     return None

@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping
+from functools import partial
 from typing import Any, Protocol, TypeAlias
 
-import grpc
+from google.protobuf.message import Message
 
 from nodes.core import Call, CallFailed, NodeId, Responded
-from nodes.host.carriers import CallBroken, Carried, Carrier
+from nodes.host.carriers import Carrier
 from nodes.host.causality import Causality
-from nodes.host.faults_rpc import Fate, RpcFaults
-from nodes.host.headers import CallHeader
-from nodes.host.rpc import Method, Methods
+from nodes.host.faults_rpc import SPARED, Fate, RpcFaults
+from nodes.host.rpc import CallBroken, Method, Methods, Status
 
 DEADLINE = "deadline"
-_REASONS: Mapping[grpc.StatusCode, str] = {
-    grpc.StatusCode.DEADLINE_EXCEEDED: DEADLINE,
-    grpc.StatusCode.UNAVAILABLE: "unavailable",
-    grpc.StatusCode.RESOURCE_EXHAUSTED: "too large",
-    grpc.StatusCode.CANCELLED: "cancelled",
+_REASONS: Mapping[Status, str] = {
+    Status.DEADLINE_EXCEEDED: DEADLINE,
+    Status.UNAVAILABLE: "unavailable",
+    Status.RESOURCE_EXHAUSTED: "too large",
+    Status.CANCELLED: "cancelled",
 }
 
 CallEnd: TypeAlias = Responded | CallFailed
@@ -40,15 +40,11 @@ class Peers:
 
     def __init__(
         self,
-        node: NodeId,
-        session: str,
         methods: Methods,
         carriers: Mapping[NodeId, Carrier],
         faults: RpcFaults,
         causality: Causality,
     ) -> None:
-        self._node = node
-        self._session = session
         self._methods = methods
         self._carriers = carriers
         self._faults = faults
@@ -66,36 +62,44 @@ class Peers:
             raise LookupError(f"{call.peer!r} is no peer of this node")
         fate = self._faults.draw(call.peer)
         message = self._causality.next_message()
-        lamport = self._causality.sent(message, call.peer, method.name, "request", fate.name)
-        header = CallHeader(self._node, self._session, lamport, message)
-
+        fault = "" if fate is SPARED else fate.name
+        lamport = self._causality.sent(message, call.peer, method.name, "request", fault)
         self._under_way += 1
-
-        def finish(outcome: CallEnd) -> None:
-            self._under_way -= 1
-            if not self._under_way:
-                self._settled.set()
-            if isinstance(outcome, CallFailed):
-                self._causality.failed(message, call.peer, method.name, outcome.reason)
-            deliver(outcome)
-
-        if fate.name:
-            self._start(self._befall(fate, call, method, header, finish))
+        finish = partial(self._finish, method, message, deliver)
+        if fault:
+            begin = partial(self._begin, call, method, lamport, message)
+            self._start(self._befall(fate, call, begin, finish))
         else:
-            self._begin(call, method, header, call.timeout_ms, finish)
+            self._begin(call, method, lamport, message, call.timeout_ms, finish)
 
     def _begin(
-        self, call: Call, method: Method, header: CallHeader, timeout_ms: float, finish: Deliver
+        self,
+        call: Call,
+        method: Method,
+        lamport: int,
+        message: str,
+        timeout_ms: float,
+        finish: Deliver,
     ) -> None:
-        def done(outcome: Carried | CallBroken) -> None:
+        def done(outcome: Message | CallBroken, their_lamport: int, their_message: str) -> None:
             if isinstance(outcome, CallBroken):
                 finish(CallFailed(call, reason_of(outcome)))
                 return
-            message = outcome.message or f"{header.message}r"
-            self._causality.received(message, call.peer, method.name, "response", outcome.lamport)
-            finish(Responded(call, outcome.response))
+            their_message = their_message[:80] or f"{message}r"
+            self._causality.received(
+                their_message, call.peer, method.name, "response", their_lamport
+            )
+            finish(Responded(call, outcome))
 
-        self._carriers[call.peer].begin(method, call.request, header, timeout_ms, done)
+        self._carriers[call.peer].begin(method, call.request, lamport, message, timeout_ms, done)
+
+    def _finish(self, method: Method, message: str, deliver: Deliver, outcome: CallEnd) -> None:
+        self._under_way -= 1
+        if not self._under_way:
+            self._settled.set()
+        if isinstance(outcome, CallFailed):
+            self._causality.failed(message, outcome.call.peer, method.name, outcome.reason)
+        deliver(outcome)
 
     def _start(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(work)
@@ -103,7 +107,7 @@ class Peers:
         task.add_done_callback(self._tasks.discard)
 
     async def _befall(
-        self, fate: Fate, call: Call, method: Method, header: CallHeader, finish: Deliver
+        self, fate: Fate, call: Call, begin: Callable[[float, Deliver], None], finish: Deliver
     ) -> None:
         """The call, with what its fate does to it."""
         loop = asyncio.get_running_loop()
@@ -116,10 +120,10 @@ class Peers:
             await asyncio.sleep(fate.hold_ms / 1000)
         rest_ms = call.timeout_ms - fate.hold_ms
         ended: asyncio.Future[CallEnd] = loop.create_future()
-        self._begin(call, method, header, rest_ms, ended.set_result)
+        begin(rest_ms, ended.set_result)
         if fate.duplicate:
-            self._begin(call, method, header, rest_ms, lambda _: None)
-        outcome = await ended
+            begin(rest_ms, lambda _: None)
+        outcome = await asyncio.shield(ended)  # a carrier that closes ends the call
         if fate.lose_response:
             await asyncio.sleep(deadline_s - loop.time())
             outcome = CallFailed(call, DEADLINE)

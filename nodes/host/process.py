@@ -13,7 +13,7 @@ import traceback
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import Protocol, TypeAlias
 
 from google.protobuf.message import Message
 
@@ -40,31 +40,29 @@ from nodes.core import (
 from nodes.host.causality import Causality
 from nodes.host.clock import SkewedClock
 from nodes.host.crash_points import CrashPoints, kill_this_process
+from nodes.host.deadlines import Deadlines
 from nodes.host.peers import Transport
 from nodes.host.rpc import Method
 from nodes.host.text import printable
-from nodes.host.timers import Alarm, Timers
-from nodes.parts.fact import fact
+from nodes.host.turn import running_turn
 
 BATCH_EVENTS_MAX = 512
 SYNC_S = 1.0  # how long a node with fsync off leaves data unsynced
 VIEW_S = 0.1  # how long what the node shows of itself may change before the timeline has it
 
-# A commit as quick as this runs on the loop: handing it to the disk's thread and back costs as much
-# as it takes. A slower disk keeps its thread, so that the node hears the network meanwhile; and so
-# does a busy node, since what comes in during a commit is the next batch.
-INLINE_COMMIT_MS_MAX = 3.0
-INLINE_CALLS_MAX = 1  # that wait for a response
+# A commit as quick as this runs on the loop: the next batch has to wait for it anyway, and a second
+# thread would fight for Python's lock. A slower disk gets its thread, so that the node still
+# answers those who watch it.
+INLINE_COMMIT_MS_MAX = 10.0
 INLINE_SLOT_BYTES_MAX = 256 * 1024  # of one Save; a snapshot may be many megabytes
+GATHER_S = 0.0003  # what is read so soon after such a commit has waited for it
 COMMIT_WEIGHT = 0.2  # of the latest commit in the running mean
+
+_OUTWARD = frozenset({Call, Respond, Note})
 
 
 class CoreFailed(Exception):
     """The protocol raised. One line: what, and where; the cause is chained."""
-
-
-class Stopped(Exception):
-    """The host ended before it had a response."""
 
 
 class DurableStorage(Protocol):
@@ -81,15 +79,6 @@ class DurableStorage(Protocol):
     def size_bytes(self) -> int: ...
 
 
-@fact
-class Answered:
-    """A core's response on its way to the caller, with the metadata that it carries."""
-
-    response: Message
-    lamport: int
-    message: str
-
-
 Die: TypeAlias = Callable[[str], Awaitable[None]]
 
 
@@ -99,27 +88,12 @@ async def die_at_once(_: str) -> None:
 
 
 class Waiter(Protocol):
-    """Who waits for a response; a future is one. It is told once, unless it is done before."""
+    """Waits for responses, to calls that it has numbered itself. It hears once of each, unless it
+    abandons the call first."""
 
-    def done(self) -> bool: ...
-    def set_result(self, result: Answered, /) -> None: ...
-    def set_exception(self, error: Stopped, /) -> None: ...
-
-
-class _Waiting(NamedTuple):
-    method: Method
-    message: str
-    answered: Waiter
-
-
-class _StartTimer(NamedTuple):
-    """A SetTimer whose alarm is made already; only its delay has not begun."""
-
-    alarm: Alarm
-    delay_ms: int
-
-
-_Outward: TypeAlias = Call | Respond | Note | _StartTimer
+    def respond(self, call: int, response: Message, lamport: int, message: str) -> None: ...
+    def stopped(self, call: int) -> None:
+        """The host ended before it had a response."""
 
 
 class Host:
@@ -146,10 +120,19 @@ class Host:
         self.crash_points = crash_points or CrashPoints()
         self._die = die  # ends the process at the crash point of that name
         self._dies_at: str | None = None
-        self._inbox: deque[Event | Alarm] = deque()
-        self._wake = asyncio.Event()
-        self._timers = Timers(self._deliver)
-        self._waiting: dict[int, _Waiting] = {}
+        self._loop = asyncio.get_running_loop()
+        self._turn = running_turn()
+        self._ended: asyncio.Future[None] = self._loop.create_future()
+        self._inbox: deque[Event] = deque()
+        self._busy = True  # a batch is under way or about to begin, or the host does not run
+        self._stage: Callable[[], None] = self._step_batch  # what comes next of it
+        self._durable: list[DurableEffect] = []  # of the batch
+        self._held: list[Effect] = []  # until that is committed
+        # A timer is the order that set it, and once it has run out, its event in the inbox. Only
+        # the latest of a name counts: one that is replaced or cancelled meanwhile must not fire.
+        self._timers: dict[str, SetTimer | TimerFired] = {}
+        self._delays = Deadlines(self._fire)
+        self._waiting: dict[int, tuple[Method, str, Waiter, int]] = {}
         self._calls = 0
         self._stopping = False
         self._sync_due = False
@@ -159,6 +142,7 @@ class Host:
         self._disk = ThreadPoolExecutor(max_workers=1, thread_name_prefix="disk")
         self._inline_commit_ms_max = inline_commit_ms_max
         self._commit_ms = 0.0  # running mean
+        self._gathers_until_s = 0.0
         self.recovered = asyncio.Event()  # the core has digested what was on disk
         self.steps = 0
         self.commits = 0
@@ -170,23 +154,25 @@ class Host:
 
     # ------------------------------------------------------------------------------- from outside
 
-    def submit(
-        self, node: NodeId, method: Method, request: Message, message: str
-    ) -> tuple[Caller, asyncio.Future[Answered]]:
-        """A request came in. The future ends in the response, or in Stopped."""
-        answered: asyncio.Future[Answered] = asyncio.get_running_loop().create_future()
-        return self.accept(node, method, request, message, answered), answered
-
     def accept(
-        self, node: NodeId, method: Method, request: Message, message: str, answered: Waiter
+        self,
+        node: NodeId,
+        method: Method,
+        request: Message,
+        lamport: int,
+        message: str,
+        waiter: Waiter,
+        call: int,
     ) -> Caller:
-        """The same, for any waiter; it may be told Stopped before this returns."""
-        self._calls += 1
-        caller = Caller(node, self._calls)
+        """A request came in. A host that stops tells the waiter so before this returns."""
+        self._calls = call_id = self._calls + 1
+        caller = Caller(node, call_id)
         if self._stopping:
-            answered.set_exception(Stopped())
+            waiter.stopped(call)
             return caller
-        self._waiting[caller.call_id] = _Waiting(method, message, answered)
+        message = message or self._causality.next_message()
+        self._causality.received(message, node, method.name, "request", lamport)
+        self._waiting[call_id] = method, message, waiter, call
         self._deliver(Requested(caller, request))
         return caller
 
@@ -197,49 +183,32 @@ class Host:
     def stop(self) -> None:
         """`run` returns after the batch at hand. No harm if called twice."""
         self._stopping = True
-        self._wake.set()
+        self._wake()
 
     async def run(self, started: Started) -> None:
         """Until `stop`. Raises CoreFailed when the core raises, StorageFailed when the disk fails;
         in both cases nothing of the step at hand goes out."""
+        self._busy = False
         self._deliver(started)
         del started  # a log may be large, and this frame lives as long as the node
         try:
-            while not self._stopping:
-                await self._wake.wait()
-                durable, outward = self._step_waiting()
-                if durable:
-                    await self._commit(durable)
-                for order in outward:
-                    self._carry_out(order)
-                if self._dies_at is not None:
-                    await self._die(self._dies_at)
-                    return
-                self.recovered.set()
-                if self._view_timer is None:
-                    self._view_timer = asyncio.get_running_loop().call_later(
-                        VIEW_S, self._tell_view
-                    )
-                if self._sync_due:
-                    await self._sync()
-                if not self._inbox and not self._stopping:
-                    self._wake.clear()
-                elif not durable:
-                    await asyncio.sleep(0)  # a core that is never idle must not starve the server
-            await self._sync()
+            await self._ended
+            if self._dies_at is not None:
+                await self._die(self._dies_at)
+            elif self._storage.unsynced_bytes:
+                await self._loop.run_in_executor(self._disk, self._storage.sync)
         finally:
             self._close()
 
     def _close(self) -> None:
         self._stopping = True
-        self._timers.close()
+        self._delays.close()
         for timer in (self._sync_timer, self._view_timer):
             if timer is not None:
                 timer.cancel()
-        for waiting in self._waiting.values():
-            if not waiting.answered.done():
-                waiting.answered.set_exception(Stopped())
-        self._waiting.clear()
+        waiting, self._waiting = self._waiting, {}
+        for _, _, waiter, call in waiting.values():
+            waiter.stopped(call)
         self._disk.shutdown()
 
     def _tell_view(self) -> None:
@@ -251,140 +220,179 @@ class Host:
 
     # ------------------------------------------------------------------------------------ stepping
 
-    def _deliver(self, event: Event | Alarm) -> None:
+    def _deliver(self, event: Event) -> None:
         self._inbox.append(event)
-        self._wake.set()
+        if not self._busy:
+            self._wake()
 
-    def _step_waiting(self) -> tuple[list[DurableEffect], list[_Outward]]:
-        """Steps what waits. Returns what must be durable, and what may go out only then."""
-        durable: list[DurableEffect] = []
-        outward: list[_Outward] = []
-        for _ in range(BATCH_EVENTS_MAX):
-            if not self._inbox or self._dies_at is not None:
-                break
-            event = self._inbox.popleft()
-            if isinstance(event, Alarm):
-                if not self._timers.take(event):
-                    continue
-                self._causality.happened(timeline.TIMER, {"name": event.name})
-                event = TimerFired(event.name)
-            for effect in self._step(event):
-                order: _Outward | None
-                if isinstance(effect, (Respond, Call, Note)):
-                    order = effect
-                elif isinstance(effect, DURABLE):
-                    durable.append(effect)
-                    continue
-                elif isinstance(effect, CrashPoint):
-                    if self.crash_points.ends_here(effect.name):
-                        self._dies_at = effect.name
-                        break
-                    continue
-                elif isinstance(effect, (SetTimer, CancelTimer)):
-                    order = self._arm(effect)
-                else:
-                    raise CoreFailed(
-                        f"{self._node}: {type(self.core).__name__} ordered {effect!r}: no effect"
-                    )
-                if order is None:
-                    continue
-                if durable:
-                    outward.append(order)
-                else:
-                    self._carry_out(order)
-        return durable, outward
+    def _wake(self) -> None:
+        if self._busy:
+            return
+        self._busy, self._stage = True, self._step_batch
+        if time.monotonic() < self._gathers_until_s:
+            # It came while the loop was committing, and other sockets may hold more of the batch.
+            self._loop.call_soon(self._in_own_turn)
+        else:
+            self._turn.at_end(self._go_on)
 
-    def _step(self, event: Event) -> list[Effect]:
-        self.steps += 1
+    def _in_own_turn(self) -> None:
+        self._turn.begin()
+        self._go_on()
+        self._turn.finish()
+
+    def _go_on(self, disk_work: asyncio.Future[None] | None = None) -> None:
+        """Runs the next stage of the batch. Whatever is raised ends `run`."""
         try:
-            return self.core.step(event, self._clock.now())
-        except BaseException as error:
-            raise CoreFailed(
-                f"{self._node}: {describe_failure(self.core, event, error)}"
-            ) from error
+            if disk_work is not None:
+                disk_work.result()
+            if not self._ended.done():
+                self._stage()
+        except Exception as error:
+            if not self._ended.done():
+                self._ended.set_exception(error)
 
-    def _arm(self, effect: SetTimer | CancelTimer) -> _StartTimer | None:
-        """Timers change hands at once, since a timer that is replaced or cancelled must not fire
-        meanwhile; only the delay of a new one begins in its turn."""
-        if isinstance(effect, CancelTimer):
-            self._timers.cancel(effect.name)
-            return None
-        if effect.delay_ms > 0:
-            return _StartTimer(self._timers.set(effect.name), effect.delay_ms)
-        if not (self._inbox and self._timers.latest(effect.name) is self._inbox[-1]):
-            self._timers.start(self._timers.set(effect.name), 0)  # else it fires last already
-        return None
+    def _step_batch(self) -> None:
+        # One reading of the clocks serves the batch: its messages had all arrived by then.
+        inbox, durable, now = self._inbox, self._durable, self._clock.now()
+        last_step = self.steps + (0 if self._stopping else BATCH_EVENTS_MAX)
+        while inbox and self.steps < last_step and self._dies_at is None:
+            event = inbox.popleft()
+            if type(event) is TimerFired:
+                if self._timers.get(event.name) is not event:
+                    continue
+                del self._timers[event.name]
+                self._causality.happened(timeline.TIMER, {"name": event.name})
+            self.steps += 1
+            try:
+                effects = self.core.step(event, now)
+            except BaseException as error:
+                why = describe_failure(self.core, event, error)
+                raise CoreFailed(f"{self._node}: {why}") from error
+            self._take(effects)
+        if not durable:
+            self._end_batch()
+        elif self._commits_inline():
+            self._stage = self._commit_inline
+            self._turn.at_end(self._go_on)  # after the writes: they travel while the disk works
+        else:
+            self._on_disk_thread(self._commit, then=self._committed)
 
-    def _carry_out(self, order: _Outward) -> None:
-        match order:
-            case Respond():
-                self._respond(order.caller, order.response)
-            case Call():
-                try:
-                    self._transport.send(order, self._deliver)
-                except LookupError as error:
-                    name = type(self.core).__name__
-                    raise CoreFailed(f"{self._node}: {name} called in vain: {error}") from error
-            case _StartTimer(alarm, delay_ms):
-                self._timers.start(alarm, delay_ms)
-            case Note(kind, fields):
-                self._causality.happened(kind, fields)
+    def _take(self, effects: list[Effect]) -> None:
+        for effect in effects:
+            if type(effect) is SetTimer:
+                if effect.delay_ms <= 0:
+                    if not (self._inbox and self._timers.get(effect.name) is self._inbox[-1]):
+                        self._fire(effect.name)  # else it fires last already
+                    continue
+                self._delays.drop(effect.name)
+                self._timers[effect.name] = effect  # at once; its delay begins in its turn
+            elif type(effect) not in _OUTWARD:
+                if isinstance(effect, DURABLE):
+                    self._durable.append(effect)
+                elif isinstance(effect, CancelTimer):
+                    self._delays.drop(effect.name)
+                    self._timers.pop(effect.name, None)
+                elif not isinstance(effect, CrashPoint):
+                    raise self._blame(f"ordered {effect!r}: no effect")
+                elif self.crash_points.ends_here(effect.name):
+                    self._dies_at = effect.name
+                    return
+                continue
+            if self._durable:
+                self._held.append(effect)
+            else:
+                self._carry_out(effect)
 
-    def _respond(self, caller: Caller, response: Message) -> None:
-        waiting = self._waiting.pop(caller.call_id, None)
-        if waiting is None or waiting.answered.done():
-            return  # its deadline passed, or its connection broke
-        if type(response) is not waiting.method.response_type:
-            raise CoreFailed(
-                f"{self._node}: {type(self.core).__name__} responds to {waiting.method.path} with "
-                f"{response.DESCRIPTOR.full_name}"
-            )
-        message = f"{waiting.message}r"
-        lamport = self._causality.sent(message, caller.node, waiting.method.name, "response")
-        waiting.answered.set_result(Answered(response, lamport, message))
+    def _carry_out(self, effect: Effect) -> None:
+        if type(effect) is Respond:
+            caller, response = effect.caller, effect.response
+            waiting = self._waiting.get(caller.call_id)
+            if waiting is None:
+                return  # its deadline passed, or its connection broke
+            method, message, waiter, call = waiting
+            if type(response) is not method.response_type:
+                raise self._blame(f"responds to {method.path} with {response.DESCRIPTOR.full_name}")
+            del self._waiting[caller.call_id]
+            message += "r"
+            lamport = self._causality.sent(message, caller.node, method.name, "response")
+            waiter.respond(call, response, lamport, message)
+        elif type(effect) is Call:
+            try:
+                self._transport.send(effect, self._deliver)
+            except LookupError as error:
+                raise self._blame(f"made a call that cannot be sent: {error}") from error
+        elif type(effect) is Note:
+            self._causality.happened(effect.kind, effect.fields)
+        elif type(effect) is SetTimer and self._timers.get(effect.name) is effect:
+            self._delays.set(effect.name, time.monotonic() + effect.delay_ms / 1000)
+
+    def _fire(self, name: str) -> None:
+        self._delays.drop(name)
+        self._timers[name] = fired = TimerFired(name)
+        self._deliver(fired)
+
+    def _end_batch(self) -> None:
+        if self._stopping or self._dies_at is not None:
+            self._ended.set_result(None)
+            return
+        if self._view_timer is None:
+            self.recovered.set()
+            self._view_timer = self._loop.call_later(VIEW_S, self._tell_view)
+        if self._sync_due:
+            self._sync_due = False
+            self._on_disk_thread(self._storage.sync, then=self._end_batch)
+        elif self._inbox:  # A core that is never idle must not starve the server.
+            self._stage = self._step_batch
+            self._loop.call_soon(self._in_own_turn)
+        else:
+            self._busy = False
+
+    def _blame(self, deed: str) -> CoreFailed:
+        return CoreFailed(printable(f"{self._node}: {type(self.core).__name__} {deed}"))
 
     # ------------------------------------------------------------------------------------ the disk
 
-    async def _commit(self, durable: list[DurableEffect]) -> None:
-        loop = asyncio.get_running_loop()
-        try:
-            if self._commits_inline(durable):
-                await asyncio.sleep(0)  # what was sent before travels while the disk works
-                self._timed_commit(durable)
-            else:
-                await loop.run_in_executor(self._disk, self._timed_commit, durable)
-        except ValueError as error:
-            name = type(self.core).__name__
-            raise CoreFailed(printable(f"{self._node}: {name} ordered an {error}")) from error
-        self.commits += 1
-        self._causality.happened(timeline.SAVED, {"effects": len(durable)})
-        if self._storage.unsynced_bytes and self._sync_timer is None:
-            self._sync_timer = loop.call_later(SYNC_S, self._ask_to_sync)
-
-    def _commits_inline(self, durable: list[DurableEffect]) -> bool:
-        if self._commit_ms >= self._inline_commit_ms_max or len(self._waiting) > INLINE_CALLS_MAX:
+    def _commits_inline(self) -> bool:
+        if self._commit_ms >= self._inline_commit_ms_max:
             return False
-        return not any(
-            save.state.ByteSize() > INLINE_SLOT_BYTES_MAX
-            for effect in durable
-            for save in saves_of(effect)
-        )
+        for effect in self._durable:
+            for save in saves_of(effect):
+                if save.state.ByteSize() > INLINE_SLOT_BYTES_MAX:
+                    return False
+        return True
 
-    def _timed_commit(self, durable: list[DurableEffect]) -> None:
+    def _commit_inline(self) -> None:
+        self._commit()
+        self._committed()
+        self._gathers_until_s = time.monotonic() + GATHER_S
+
+    def _on_disk_thread(self, work: Callable[[], None], *, then: Callable[[], None]) -> None:
+        self._stage = then
+        self._loop.run_in_executor(self._disk, work).add_done_callback(self._go_on)
+
+    def _commit(self) -> None:
         began_s = time.monotonic()
-        self._storage.commit(durable)
+        try:
+            self._storage.commit(self._durable)
+        except ValueError as error:
+            raise self._blame(f"ordered an {error}") from error
         took_ms = (time.monotonic() - began_s) * 1000
         self._commit_ms += COMMIT_WEIGHT * (took_ms - self._commit_ms)
 
+    def _committed(self) -> None:
+        self.commits += 1
+        self._causality.happened(timeline.SAVED, {"effects": len(self._durable)})
+        held, self._held, self._durable = self._held, [], []
+        for effect in held:
+            self._carry_out(effect)
+        if self._storage.unsynced_bytes and self._sync_timer is None:
+            self._sync_timer = self._loop.call_later(SYNC_S, self._ask_to_sync)
+        self._end_batch()
+
     def _ask_to_sync(self) -> None:
         self._sync_timer = None
-        self._sync_due = True
-        self._wake.set()
-
-    async def _sync(self) -> None:
-        self._sync_due = False
-        if self._storage.unsynced_bytes:
-            await asyncio.get_running_loop().run_in_executor(self._disk, self._storage.sync)
+        self._sync_due = self._storage.unsynced_bytes > 0
+        self._wake()
 
 
 def describe_failure(core: Core, event: Event, error: BaseException) -> str:

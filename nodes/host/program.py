@@ -31,8 +31,7 @@ from collections.abc import Callable, Mapping, Sequence
 from nodes.core import NodeId
 from nodes.host.config import ConfigError, HostConfig, read_config, read_json, read_links
 from nodes.host.process import CoreFailed
-from nodes.host.run import Node
-from nodes.host.server import AddressInUse
+from nodes.host.run import AddressInUse, Node
 from nodes.host.storage import StorageDamaged, StorageFailed
 from nodes.host.text import printable
 from nodes.lifeline import tie_to_parent

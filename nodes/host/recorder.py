@@ -14,9 +14,10 @@ import threading
 import time
 from collections import deque
 from collections.abc import Mapping
+from functools import lru_cache
 from json.encoder import encode_basestring_ascii as quoted
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias, overload
 
 from nodes.core import NodeId, NoteValue
 from nodes.host.text import printable
@@ -28,7 +29,10 @@ BATCH_S = 0.1  # how long the writer lets events gather: few wake-ups, still liv
 CLOSE_S = 2.0
 _TAIL_BYTES = 64 * 1024
 
-_Waiting: TypeAlias = tuple[int, int, float, str, Mapping[str, NoteValue]]
+# Most events are messages, and differ only in their id. All else is their route: the event's kind,
+# "to" or "from", the other node, the RPC, and "request" or "response".
+Route: TypeAlias = tuple[str, str, NodeId, str, str]
+_Waiting: TypeAlias = tuple[int, int, float, Any, Any]
 _HEAD = frozenset({"node", "seq", "lamport", "at_ms", "kind"})
 
 
@@ -60,6 +64,7 @@ class Recorder:
         self._queue_length_max = queue_length_max
         self._queue: deque[_Waiting] = deque()
         self._wake = threading.Event()
+        self._is_woken = False
         self._stop = threading.Event()
         self._thread: threading.Thread | None = None
         self.recorded = 0
@@ -71,7 +76,11 @@ class Recorder:
             self._thread = threading.Thread(target=self._write_all, name="recorder", daemon=True)
             self._thread.start()
 
-    def record(self, lamport: int, kind: str, fields: Mapping[str, NoteValue]) -> None:
+    @overload
+    def record(self, lamport: int, kind: str, fields: Mapping[str, NoteValue], /) -> None: ...
+    @overload
+    def record(self, lamport: int, route: Route, message: str, /) -> None: ...
+    def record(self, lamport: int, kind: str | Route, content: object, /) -> None:
         """Never blocks. `fields` must not change afterwards."""
         if self._thread is None:
             return
@@ -79,10 +88,10 @@ class Recorder:
         if len(self._queue) >= self._queue_length_max:
             self.dropped += 1
             return
-        at_ms = time.monotonic() * 1000 - self._began_ms
-        self._queue.append((self.last_seq, lamport, at_ms, kind, fields))
+        self._queue.append((self.last_seq, lamport, time.monotonic(), kind, content))
         self.recorded += 1
-        if not self._wake.is_set():
+        if not self._is_woken:
+            self._is_woken = True
             self._wake.set()
 
     def close(self) -> None:
@@ -101,8 +110,9 @@ class Recorder:
     def _write_all(self) -> None:
         while True:
             self._wake.wait()
-            self._wake.clear()
             self._stop.wait(BATCH_S)
+            self._wake.clear()
+            self._is_woken = False
             stopping = self._stop.is_set()
             self._write_waiting()
             if stopping and not self._queue:
@@ -110,7 +120,7 @@ class Recorder:
 
     def _write_waiting(self) -> None:
         while self._queue:
-            lines = [self._line(self._queue.popleft()) for _ in range(min(200, len(self._queue)))]
+            lines = self._lines(min(200, len(self._queue)))
             block = "".join(lines).encode()
             try:
                 self._rotate_before(len(block))
@@ -123,18 +133,20 @@ class Recorder:
                 self.dropped += len(lines)
                 self.recorded -= len(lines)
 
-    def _line(self, waiting: _Waiting) -> str:
-        # By hand: an encoder costs three times as much, and a busy node writes two lines per write.
-        seq, lamport, at_ms, kind, fields = waiting
-        rest = [
-            f",{quoted(name)}:{quoted(value) if type(value) is str else json.dumps(value)}"
-            for name, value in fields.items()
-            if name not in _HEAD
-        ]
-        return (
-            f'{{"node":{self._quoted_node},"seq":{seq},"lamport":{lamport},"at_ms":{at_ms:.3f},'
-            f'"kind":{quoted(kind)}{"".join(rest)}}}\n'
-        )
+    def _lines(self, count: int) -> list[str]:
+        # By hand: an encoder costs five times as much, and a busy node writes two lines per write.
+        lines, take, node, began_ms = [], self._queue.popleft, self._quoted_node, self._began_ms
+        for _ in range(count):
+            seq, lamport, time_s, kind, content = take()
+            if type(kind) is tuple:
+                rest = f'{_route_text(kind)},"message":{quoted(content)}'
+            else:
+                rest = _text(kind, content)
+            at_ms = time_s * 1000 - began_ms
+            lines.append(
+                f'{{"node":{node},"seq":{seq},"lamport":{lamport},"at_ms":{at_ms:.3f},{rest}}}\n'
+            )
+        return lines
 
     def _rotate_before(self, block_bytes: int) -> None:
         if self._path is None or self._size_bytes + block_bytes <= self._file_bytes_max:
@@ -146,6 +158,20 @@ class Recorder:
 
     def _open(self, path: Path) -> int:
         return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+
+
+def _text(kind: str, fields: Mapping[str, NoteValue]) -> str:
+    text = f'"kind":{quoted(kind)}'
+    for name, value in fields.items():
+        if name not in _HEAD:
+            text += f",{quoted(name)}:{value if type(value) is int else json.dumps(value)}"
+    return text
+
+
+@lru_cache(maxsize=1024)
+def _route_text(route: Route) -> str:
+    kind, direction, node, rpc, message_type = route
+    return _text(kind, {direction: node, "rpc": rpc, "type": message_type})
 
 
 def _write(file: int, block: bytes) -> None:

@@ -7,12 +7,11 @@ RPC needs a request type of its own.
 from __future__ import annotations
 
 import importlib
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
+from enum import IntEnum
 from types import ModuleType
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
-import grpc
-import grpc.aio
 from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor, FileDescriptor, MethodDescriptor
 from google.protobuf.message import Message
@@ -23,34 +22,46 @@ from protos import node_pb2
 
 RECEIVE_BYTES_MAX = 4 * 1024 * 1024
 
-ChannelOptions: TypeAlias = tuple[tuple[str, int], ...]
 
-CHANNEL_OPTIONS: ChannelOptions = (
-    ("grpc.enable_retries", 0),
-    ("grpc.enable_http_proxy", 0),
-    # A heal is a reconnect, and it should show within a second.
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 500),
-    # Despite its name how long one attempt may take. On a busy machine or a slow link a handshake
-    # takes longer than the backoff, and would be given up again and again. Attempts that a fault
-    # leaves hanging end when it is healed, since that closes their connection.
-    ("grpc.min_reconnect_backoff_ms", 3000),
-    ("grpc.max_receive_message_length", RECEIVE_BYTES_MAX),
-    ("grpc.max_send_message_length", RECEIVE_BYTES_MAX),
-    # Channels to one address must not share a connection: a link's connections are its own.
-    ("grpc.use_local_subchannel_pool", 1),
-)
+class Status(IntEnum):
+    """gRPC's status codes, so that a node does not have to import the library for them."""
 
-SERVER_OPTIONS: ChannelOptions = (
-    # A node left over from an earlier lab must not share our port.
-    ("grpc.so_reuseport", 0),
-    ("grpc.max_receive_message_length", RECEIVE_BYTES_MAX),
-    ("grpc.max_send_message_length", RECEIVE_BYTES_MAX),
-    ("grpc.max_concurrent_streams", 1000),
-    # A connection that a fault holds open for ever is noticed after a minute.
-    ("grpc.keepalive_time_ms", 60_000),
-    ("grpc.keepalive_timeout_ms", 20_000),
-)
+    OK = 0
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+    @classmethod
+    def _missing_(cls, value: object) -> Status:
+        return cls.UNKNOWN
+
+
+class CallBroken(Exception):
+    """A call ended without a response: gRPC's status code, and its details."""
+
+    def __init__(self, code: Status, details: str) -> None:
+        super().__init__(f"{code.name}: {details}")
+        self.code = code
+        self.details = details
+
+
+def too_large(who_did: str, size_bytes: int) -> tuple[Status, str]:
+    """In gRPC's own words, by which a client knows whether its request was served."""
+    why = f"{who_did} message larger than max ({size_bytes} vs. {RECEIVE_BYTES_MAX})"
+    return Status.RESOURCE_EXHAUSTED, why
 
 
 @fact
@@ -61,19 +72,12 @@ class Method:
     name: str
     request_type: type[Message]
     response_type: type[Message]
-
-    @property
-    def path(self) -> str:
-        """As HTTP/2 carries it."""
-        return f"/{self.service}/{self.name}"
+    path: str  # as HTTP/2 carries it
 
 
 CARRY_PATH = "/faultlab.node.Transport/Carry"
 
 Methods: TypeAlias = Mapping[type[Message], Method]
-Serve: TypeAlias = Callable[
-    [Method, Message, "grpc.aio.ServicerContext[Any, Any]"], Awaitable[Message]
-]
 
 
 def load_protos(names: Iterable[str]) -> tuple[ModuleType, ...]:
@@ -121,6 +125,7 @@ def _method(descriptor: MethodDescriptor) -> Method:
         descriptor.name,
         message_factory.GetMessageClass(descriptor.input_type),
         message_factory.GetMessageClass(descriptor.output_type),
+        f"/{service}/{descriptor.name}",
     )
 
 
@@ -176,38 +181,3 @@ class MessageTypes:
         if message_type is None:
             raise LookupError(f"no message type {type_name!r} in the protos of this node")
         return message_type
-
-
-class UnaryHandlers(grpc.GenericRpcHandler):
-    """Serves every method by one coroutine function."""
-
-    def __init__(self, methods: Iterable[Method], serve: Serve) -> None:
-        self._handlers = {method.path: _handler(method, serve) for method in methods}
-
-    def service(
-        self, handler_call_details: grpc.HandlerCallDetails
-    ) -> grpc.RpcMethodHandler[Any, Any] | None:
-        """None when the path is not ours: gRPC then answers UNIMPLEMENTED."""
-        return self._handlers.get(handler_call_details.method)
-
-
-def _handler(method: Method, serve: Serve) -> grpc.RpcMethodHandler[Any, Any]:
-    async def behaviour(request: Message, context: grpc.aio.ServicerContext[Any, Any]) -> Message:
-        return await serve(method, request, context)
-
-    return grpc.unary_unary_rpc_method_handler(
-        behaviour,
-        request_deserializer=method.request_type.FromString,
-        response_serializer=method.response_type.SerializeToString,
-    )
-
-
-def stub_of(
-    channel: grpc.aio.Channel, method: Method
-) -> grpc.aio.UnaryUnaryMultiCallable[Message, Message]:
-    """What calls this method over that channel."""
-    return channel.unary_unary(
-        method.path,
-        request_serializer=method.request_type.SerializeToString,
-        response_deserializer=method.response_type.FromString,
-    )

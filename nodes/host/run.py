@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from random import Random
 
 from nodes.core import Core, Env, NodeId, Started
-from nodes.host.carriers import Carrier, UnaryCarrier
+from nodes.host.carriers import Carrier
 from nodes.host.causality import Causality
 from nodes.host.clock import SkewedClock
 from nodes.host.config import ConfigError, HostConfig
@@ -18,11 +18,12 @@ from nodes.host.control import Control
 from nodes.host.crash_points import CrashPoints, farewell, kill_this_process
 from nodes.host.faults_rpc import RpcFaults
 from nodes.host.limits import limit_this_process
+from nodes.host.listener import Listener
 from nodes.host.peers import Peers
 from nodes.host.process import Host
 from nodes.host.recorder import Recorder
 from nodes.host.rpc import MessageTypes, Methods, check_binding, load_protos, methods_of
-from nodes.host.server import NodeServer, ProtocolService
+from nodes.host.server import Services
 from nodes.host.storage import Storage
 from nodes.host.stream_client import StreamCarrier
 from nodes.host.transports import TransportKind, transport_of
@@ -32,6 +33,10 @@ from nodes.timeline import CRASHED, POINT, STARTED
 
 SETTLE_S_MAX = 0.2  # for what was sent to leave, when the node dies at a crash point
 LINGER_S = 0.05
+
+
+class AddressInUse(Exception):
+    """One line: the address, and the way out."""
 
 
 class Node:
@@ -51,19 +56,17 @@ class Node:
         self._core = core_type(env)
         self._transport = read_transport(config)
         self._storage = open_storage(config, MessageTypes(protos))
-        self._server: NodeServer | None = None
         self._stop_asked = asyncio.Event()
         self._peers: Peers | None = None
-        self._protocol: ProtocolService | None = None
-        try:
+        with contextlib.ExitStack() as opened:
+            opened.callback(self._storage.close)
             self._started: Started | None = self._storage.load()
-            self._server = NodeServer(config.node)
-            self.address = self._server.bind(config.listen)
-            boot = int(time.monotonic() * 1000 - config.began_ms)
             self._recorder = Recorder(config.node, config.events, began_ms=config.began_ms)
-        except BaseException:
-            self._storage.close()
-            raise
+            opened.callback(self._recorder.close)
+            self._server = listen(config)
+            opened.pop_all()
+        self.address = self._server.address
+        boot = int(time.monotonic() * 1000 - config.began_ms)
         self._causality = Causality(config.node, self._recorder, boot=boot)
 
     def ask_to_stop(self) -> None:
@@ -76,14 +79,12 @@ class Node:
         Raises CoreFailed or StorageFailed, and then nothing more of the node's is to be done: the
         process must end.
         """
-        assert self._server is not None
         host, peers, control = self._assemble(links)
-        protocol = self._protocol = ProtocolService(self._config.session, host, self._causality)
         running = asyncio.create_task(host.run(self._take_started()))
         await self._await(running, host.recovered)
         if not running.done():
-            await self._server.serve(protocol, self._methods.values(), control)
-            await self._server.set_serving()
+            services = Services(self._config.session, host, self._methods.values(), control)
+            await self._server.serve(services.route)
             on_ready.set()
             await self._await(running, self._stop_asked)
         host.stop()
@@ -95,9 +96,7 @@ class Node:
         config = self._config
         clock, faults = SkewedClock(), RpcFaults()
         carriers = {peer: self._carrier(address) for peer, address in links.items()}
-        peers = self._peers = Peers(
-            config.node, config.session, self._methods, carriers, faults, self._causality
-        )
+        peers = self._peers = Peers(self._methods, carriers, faults, self._causality)
         host = Host(
             self._core,
             storage=self._storage,
@@ -122,7 +121,9 @@ class Node:
     def _carrier(self, address: str) -> Carrier:
         if self._transport == "stream":
             return StreamCarrier(address, self._config.node, self._config.session)
-        return UnaryCarrier(address)
+        from nodes.host.unary_client import UnaryCarrier  # gRPC's library is large
+
+        return UnaryCarrier(address, self._config.node, self._config.session)
 
     def _take_started(self) -> Started:
         """What was on disk; nobody keeps it, since a log may be large."""
@@ -145,10 +146,9 @@ class Node:
     async def _die_at(self, point: str) -> None:
         """Sees off what was sent, and ends the process as SIGKILL does: nothing is closed."""
         assert self._peers is not None
-        assert self._protocol is not None
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(SETTLE_S_MAX):
-                await asyncio.gather(self._peers.settle(), self._protocol.settle())
+                await asyncio.gather(self._peers.settle(), self._server.settle())
         # The far end drops what it has received and not yet read when the connection breaks, and
         # nobody is told when it has read.
         await asyncio.sleep(LINGER_S)
@@ -159,10 +159,19 @@ class Node:
 
     async def close(self) -> None:
         """Closes what the constructor opened."""
-        if self._server is not None:
-            await self._server.stop()
+        await self._server.stop()
         self._recorder.close()
         self._storage.close()
+
+
+def listen(config: HostConfig) -> Listener:
+    try:
+        return Listener(config.listen)
+    except OSError as error:
+        raise AddressInUse(
+            f"{config.node}: cannot listen on {config.listen}: the port is in use, or the address "
+            "is not this machine's; choose another, or port 0 for any free one"
+        ) from error
 
 
 def read_core(config: HostConfig) -> type[Core]:

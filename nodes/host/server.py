@@ -1,178 +1,169 @@
-"""The one server of a node: its protocol, the control service, gRPC's health and reflection."""
+"""What a node serves: its protocol, the control service, gRPC's health and reflection."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any
 
-import grpc
-import grpc.aio
-from google.protobuf.message import Message
-from grpc_health.v1 import health, health_pb2, health_pb2_grpc
+from google.protobuf.message import DecodeError, Message
 
-from nodes.core import NodeId
-from nodes.host.causality import Causality
+from nodes.core import Caller, NodeId
 from nodes.host.control import Control
-from nodes.host.headers import LAMPORT, MESSAGE, read_header, refusal
-from nodes.host.process import Host, Stopped
-from nodes.host.rpc import SERVER_OPTIONS, Method, UnaryHandlers, control_methods
-from nodes.host.stream_server import STOPS, StreamHandlers
+from nodes.host.headers import LAMPORT, MESSAGE, CallHeader, read_header, refusal
+from nodes.host.http2 import Connection, Headers
+from nodes.host.listener import Served
+from nodes.host.process import Host
+from nodes.host.rpc import CARRY_PATH, CallBroken, Method, Status, control_methods, too_large
+from nodes.host.stream_server import NO_METHOD, NO_REQUEST, ServedStream
 
 CLIENT: NodeId = "client"
-GRACE_S = 0.2  # for responses under way when the node stops
+HEALTH_CHECK, HEALTH_WATCH = "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"
+REFLECTION = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
+QUESTION_BYTES_MAX = 64 * 1024
+_UNITS_S = {"H": 3600, "M": 60, "S": 1, "m": 1e-3, "u": 1e-6, "n": 1e-9}
 
 
-class AddressInUse(Exception):
-    """One line: the address, and the way out."""
+class Services:
+    """Decides by its headers who serves a call. Strangers get health and reflection only."""
 
-
-class ProtocolService:
-    """Hands the requests of peers and clients to the host, and its responses back."""
-
-    def __init__(self, session: str, host: Host, causality: Causality) -> None:
+    def __init__(
+        self, session: str, host: Host, methods: Iterable[Method], control: Control
+    ) -> None:
         self._session = session
         self._host = host
-        self._causality = causality
+        self._control = control
         self._known = frozenset({*host.core.env.peers, CLIENT})
-        self.streams = StreamHandlers(session, self._known, host, causality)
-        self._unsent = 0  # responses that are on their way out
-        self._settled = asyncio.Event()
+        self._methods = {method.path: method for method in methods}
+        self._controls = {method.path: method for method in control_methods().values()}
+        self._names = sorted({path.split("/")[1] for path in self._methods | self._controls})
 
-    async def serve(
-        self, method: Method, request: Message, context: grpc.aio.ServicerContext[Any, Any]
-    ) -> Message:
-        """Refuses calls of another session; UNAVAILABLE when the node stops meanwhile."""
-        header = read_header(context.invocation_metadata())
-        refused = refusal(header, self._session, self._known)
-        if refused is not None:
-            await context.abort(*refused)
-        message = header.message or self._causality.next_message()
-        self._causality.received(message, header.node, method.name, "request", header.lamport)
-        caller, answered = self._host.submit(header.node, method, request, message)
-        try:
-            outcome = await answered
-        except Stopped:
-            await context.abort(grpc.StatusCode.UNAVAILABLE, STOPS)
-        finally:
-            self._host.abandon(caller)
-        self._unsent += 1
-        context.add_done_callback(self._sent)  # type: ignore[arg-type]  # any function will do
-        context.set_trailing_metadata(((LAMPORT, str(outcome.lamport)), (MESSAGE, outcome.message)))
-        return outcome.response
+    def route(self, connection: Connection, number: int, headers: Headers) -> Served:
+        """Raises CallBroken to refuse the call."""
+        path = headers.get(":path", "")
+        if path == CARRY_PATH or path in self._methods:
+            header = read_header(headers.items())
+            if refused := refusal(header, self._session, self._known):
+                raise CallBroken(*refused)
+            if path == CARRY_PATH:
+                return ServedStream(connection, number, header.node, self._methods, self._host)
+            timeout = headers.get("grpc-timeout", "")
+            return _UnaryCall(connection, number, self._methods[path], header, timeout, self._host)
+        if method := self._controls.get(path):
+            self._control.admit(method, headers.items())
+            return _Question(connection, number, partial(self._control.answer, method))
+        if path == HEALTH_CHECK:
+            return _Question(connection, number, self._check)
+        if path == HEALTH_WATCH:
+            return _Watch(connection, number, self._health)
+        if path == REFLECTION:
+            return _Question(connection, number, self._reflect)
+        raise CallBroken(*NO_METHOD)
 
-    def _sent(self, _: Any) -> None:
-        self._unsent -= 1
-        if not self._unsent:
-            self._settled.set()
+    # Few nodes are ever asked these, so they import what they need when it happens.
 
-    async def settle(self) -> None:
-        """Returns once every response that there is has been written."""
-        await asyncio.sleep(0)  # what was answered just now gets to where it is counted
-        while self._unsent:
-            self._settled.clear()
-            await self._settled.wait()
-        await self.streams.settle()
+    def _health(self, request: bytes) -> Any:
+        from grpc_health.v1 import health_pb2
+
+        known = health_pb2.HealthCheckRequest.FromString(request).service in ("", *self._names)
+        return health_pb2.HealthCheckResponse(status="SERVING" if known else "SERVICE_UNKNOWN")
+
+    def _check(self, request: bytes) -> Any:
+        health = self._health(request)
+        if health.status != health.SERVING:
+            raise CallBroken(Status.NOT_FOUND, "this node has no such service")
+        return health
+
+    def _reflect(self, request: bytes) -> Any:
+        from grpc_reflection.v1alpha import reflection, reflection_pb2
+
+        servicer = reflection.ReflectionServicer((*self._names, reflection.SERVICE_NAME))
+        asked = reflection_pb2.ServerReflectionRequest.FromString(request)
+        return next(servicer.ServerReflectionInfo([asked], None))
 
 
-class NodeServer:
-    """Bind first, so that the address is known; serve later. Make it on the running loop."""
+class _Question(Served):
+    """Each request is answered on the spot, without the core."""
 
-    def __init__(self, node: NodeId) -> None:
-        self._node = node
-        self._server = grpc.aio.server(options=SERVER_OPTIONS)
-        self._health = health.aio.HealthServicer()
-        self._services: tuple[str, ...] = ()
-        self._streams: StreamHandlers | None = None
+    message_bytes_max = QUESTION_BYTES_MAX
 
-    def bind(self, address: str) -> str:
-        """Returns the address with its port. Raises AddressInUse."""
-        try:
-            port = self._server.add_insecure_port(address)
-        except RuntimeError as error:
-            raise AddressInUse(
-                f"{self._node}: cannot listen on {address}: the port is in use, or the address is "
-                "not this machine's; choose another, or port 0 for any free one"
-            ) from error
-        return f"{address.rpartition(':')[0]}:{port}"
-
-    async def serve(
-        self, protocol: ProtocolService, methods: Iterable[Method], control: Control
+    def __init__(
+        self, connection: Connection, number: int, answer: Callable[[bytes], Message]
     ) -> None:
-        """From now on calls are answered."""
-        methods = tuple(methods)
-        controls = tuple(control_methods().values())
-        names = {method.service for method in (*methods, *controls)}
-        self._streams = protocol.streams
-        self._streams.offer(methods)
-        self._services = ("", *sorted(names))
-        self._server.add_generic_rpc_handlers(
-            (
-                UnaryHandlers(methods, protocol.serve),
-                self._streams,
-                UnaryHandlers(controls, control.serve),
-                LazyReflection(sorted(names)),
+        super().__init__(connection, number)
+        self._answer = answer
+
+    def on_message(self, message: bytes) -> None:
+        if self.unsent:
+            self.finish(Status.RESOURCE_EXHAUSTED, "read each response before you ask again")
+            return
+        try:
+            self.reply(self._answer(message).SerializeToString())
+        except DecodeError:
+            self.finish(*NO_REQUEST)
+        except CallBroken as broken:
+            self.finish(broken.code, broken.details)
+
+    def on_end(self) -> None:
+        self.finish(Status.OK)
+
+
+class _Watch(_Question):
+    def on_end(self) -> None:
+        """It stays open for as long as the node serves."""
+
+
+class _UnaryCall(Served):
+    """One request for the core, as a gRPC call of its own. A Waiter."""
+
+    def __init__(
+        self,
+        connection: Connection,
+        number: int,
+        method: Method,
+        header: CallHeader,
+        timeout: str,
+        host: Host,
+    ) -> None:
+        super().__init__(connection, number)
+        self._method = method
+        self._header = header
+        self._host = host
+        self._caller: Caller | None = None
+        self._deadline: asyncio.TimerHandle | None = None
+        if found := re.fullmatch("([0-9]{1,8})([HMSmun])", timeout):
+            self._deadline = asyncio.get_running_loop().call_later(
+                int(found[1]) * _UNITS_S[found[2]], self.finish, Status.DEADLINE_EXCEEDED
             )
-        )
-        health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
-        await self._set_health(health_pb2.HealthCheckResponse.NOT_SERVING)
-        await self._server.start()
 
-    async def set_serving(self) -> None:
-        """Health answers SERVING from now on, for the node and for each of its services."""
-        await self._set_health(health_pb2.HealthCheckResponse.SERVING)
+    def on_message(self, message: bytes) -> None:
+        self.pause_reading()
+        try:
+            request = self._method.request_type.FromString(message)
+        except DecodeError:
+            self.finish(*NO_REQUEST)
+            return
+        node, _, lamport, name = self._header
+        self._caller = self._host.accept(node, self._method, request, lamport, name, self, 0)
 
-    async def _set_health(self, status: int) -> None:
-        for service in self._services:
-            await self._health.set(service, status)
+    def on_end(self) -> None:
+        self.finish(*NO_REQUEST)
 
-    async def stop(self) -> None:
-        """Calls under way get a moment to end."""
-        await self._health.enter_graceful_shutdown()
-        if self._streams is not None:
-            self._streams.stop()
-        await asyncio.shield(self._server.stop(GRACE_S))
+    def on_closed(self) -> None:
+        if self._deadline is not None:
+            self._deadline.cancel()
+        if self._caller is not None:
+            self._host.abandon(self._caller)
 
+    def respond(self, call: int, response: Message, lamport: int, message: str) -> None:
+        payload = response.SerializeToString()
+        if len(payload) > self.message_bytes_max:
+            self.finish(*too_large("SERVER: Sent", len(payload)))
+            return
+        self.reply(payload)
+        self.finish(Status.OK, "", (LAMPORT, str(lamport)), (MESSAGE, message))
 
-class LazyReflection(grpc.GenericRpcHandler):
-    """gRPC server reflection, imported when somebody first asks: few nodes are ever asked."""
-
-    _PREFIX = "/grpc.reflection."
-
-    def __init__(self, services: Iterable[str]) -> None:
-        self._services = tuple(services)
-        self._handlers: Mapping[str, grpc.RpcMethodHandler[Any, Any]] | None = None
-
-    def service(
-        self, handler_call_details: grpc.HandlerCallDetails
-    ) -> grpc.RpcMethodHandler[Any, Any] | None:
-        """None for every other path."""
-        if not handler_call_details.method.startswith(self._PREFIX):
-            return None
-        if self._handlers is None:
-            self._handlers = self._load()
-        return self._handlers.get(handler_call_details.method)
-
-    def _load(self) -> Mapping[str, grpc.RpcMethodHandler[Any, Any]]:
-        from grpc_reflection.v1alpha import reflection, reflection_pb2_grpc
-
-        collector = _Collector()
-        servicer = reflection.aio.ReflectionServicer((*self._services, reflection.SERVICE_NAME))
-        reflection_pb2_grpc.add_ServerReflectionServicer_to_server(servicer, collector)
-        return collector.handlers
-
-
-class _Collector:
-    """Stands in for a server, to get at the handlers that generated code registers."""
-
-    def __init__(self) -> None:
-        self.handlers: dict[str, grpc.RpcMethodHandler[Any, Any]] = {}
-
-    def add_generic_rpc_handlers(self, _: object) -> None:
-        """The same handlers come by name."""
-
-    def add_registered_method_handlers(
-        self, service: str, handlers: Mapping[str, grpc.RpcMethodHandler[Any, Any]]
-    ) -> None:
-        """As a server has it."""
-        self.handlers |= {f"/{service}/{name}": handler for name, handler in handlers.items()}
+    def stopped(self, call: int) -> None:
+        self.stop()

@@ -1,4 +1,4 @@
-"""The served end of streams that carry calls: each is bounded in what it can make the node hold.
+"""The served end of a stream that carries calls: it is bounded in what it can make the node hold.
 
 A stream that has too much under way is not read until some of it is done: the caller waits, the
 node's memory does not grow, and other streams go on.
@@ -6,301 +6,181 @@ node's memory does not grow, and other streams go on.
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections import deque
+from collections.abc import Mapping
+from time import monotonic
 
-import grpc
-import grpc.aio
-from google.protobuf.message import DecodeError
+from google.protobuf.message import DecodeError, Message
 
 from nodes.core import Caller, NodeId
-from nodes.host.causality import Causality
 from nodes.host.deadlines import Deadlines
-from nodes.host.frames import Arrived, FramesBroken, Incoming, Outgoing
-from nodes.host.headers import LAMPORT_MAX, read_header, refusal
-from nodes.host.process import Answered, Host, Stopped
-from nodes.host.rpc import CARRY_PATH, RECEIVE_BYTES_MAX, Method
-from nodes.host.text import printable
+from nodes.host.frames import FramesBroken, Incoming, Outgoing
+from nodes.host.http2 import Connection
+from nodes.host.listener import STOPS, Served
+from nodes.host.process import Host
+from nodes.host.rpc import RECEIVE_BYTES_MAX, Method, Status, too_large
 from protos import node_pb2
 
 CALLS_MAX = 1000  # under way on one stream
 HELD_BYTES_MAX = 4 * RECEIVE_BYTES_MAX  # requests under way on one stream, and unsent responses
-STOPS = "the node stops"
-
-_Context = grpc.aio.ServicerContext[Any, Any]
-
-
-class StreamHandlers(grpc.GenericRpcHandler):
-    """Serves Transport.Carry of protos/node.proto."""
-
-    def __init__(
-        self, session: str, known: frozenset[NodeId], host: Host, causality: Causality
-    ) -> None:
-        self._session = session
-        self._known = known
-        self._host = host
-        self._causality = causality
-        self._methods: Mapping[str, Method] = {}
-        self._streams: set[_ServedStream] = set()
-        self._stopping = False
-        self._handler = grpc.stream_stream_rpc_method_handler(
-            self._carry,
-            request_deserializer=node_pb2.RequestFrames.FromString,
-            response_serializer=node_pb2.ResponseFrames.SerializeToString,
-        )
-
-    def offer(self, methods: Iterable[Method]) -> None:
-        """What can be called on a stream."""
-        self._methods = {method.path: method for method in methods}
-
-    def service(
-        self, handler_call_details: grpc.HandlerCallDetails
-    ) -> grpc.RpcMethodHandler[Any, Any] | None:
-        """None for every other path."""
-        return self._handler if handler_call_details.method == CARRY_PATH else None
-
-    async def _carry(self, _: object, context: _Context) -> None:
-        header = read_header(context.invocation_metadata())
-        refused = refusal(header, self._session, self._known)
-        if refused is None and self._stopping:
-            refused = grpc.StatusCode.UNAVAILABLE, STOPS
-        if refused is not None:
-            await context.abort(*refused)
-        stream = _ServedStream(context, header.node, self._methods, self._host, self._causality)
-        self._streams.add(stream)
-        try:
-            await stream.run()
-        finally:
-            self._streams.discard(stream)
-
-    async def settle(self) -> None:
-        """Returns once what was answered is written."""
-        for stream in tuple(self._streams):
-            await stream.settle()
-
-    def stop(self) -> None:
-        """Streams end once what was answered is written."""
-        self._stopping = True
-        for stream in self._streams:
-            stream.stop()
+NO_METHOD = Status.UNIMPLEMENTED, "Method not found!"
+NO_REQUEST = Status.INTERNAL, "the request is not a valid message"
 
 
-class _Waiting:
-    """A call under way: what the host tells when it has a response. A Waiter."""
-
-    __slots__ = ("caller", "number", "size_bytes", "stream")
-
-    def __init__(self, stream: _ServedStream, number: int, size_bytes: int) -> None:
-        self.stream = stream
-        self.number = number
-        self.size_bytes = size_bytes
-        self.caller: Caller | None = None
-
-    def done(self) -> bool:
-        """Never: of a caller that is gone the host is told at once."""
-        return False
-
-    def set_result(self, answered: Answered, /) -> None:
-        """The response, on its way."""
-        self.stream.respond(self, answered)
-
-    def set_exception(self, _: Stopped, /) -> None:
-        """There will be none."""
-        self.stream.fail(self.number, grpc.StatusCode.UNAVAILABLE, STOPS)
-        self.stream.release(self)
-
-
-class _ServedStream:
-    """One stream, until either end has enough of it."""
+class ServedStream(Served):
+    """Transport.Carry of protos/node.proto. The Waiter of all its calls."""
 
     def __init__(
         self,
-        context: _Context,
+        connection: Connection,
+        number: int,
         node: NodeId,
         methods: Mapping[str, Method],
         host: Host,
-        causality: Causality,
     ) -> None:
-        self._context = context
+        super().__init__(connection, number)
         self._node = node
         self._methods = methods
         self._host = host
-        self._causality = causality
-        self._calls: dict[int, _Waiting] = {}
+        self._calls: dict[int, tuple[Caller, int]] = {}  # with the size of the request
+        self._held_bytes = 0  # their sum
         self._deadlines = Deadlines(self._abandon)
-        self._held_bytes = 0  # of requests under way
         # A response is written also when its deadline has passed meanwhile: the caller ignores it.
-        self._outgoing = Outgoing(node_pb2.ResponseFrames, lambda _: True)
+        self._outgoing = Outgoing(node_pb2.ResponseFrames)
         self._incoming: Incoming[node_pb2.RequestFrame] = Incoming()
-        self._changed = asyncio.Event()  # less is held, or more is written
-        self._writing = False
-        self._stopping = False
-        loop = asyncio.get_running_loop()
-        self._reader = loop.create_task(self._read())
-        self._writer = loop.create_task(self._write())
-
-    # ------------------------------------------------------------------------------ from the node
-
-    def respond(self, waiting: _Waiting, answered: Answered) -> None:
-        """Puts the response where the writer finds it."""
-        payload = answered.response.SerializeToString()
-        self.release(waiting)
-        if len(payload) > RECEIVE_BYTES_MAX:
-            why = f"SERVER: Sent message larger than max ({len(payload)} vs. {RECEIVE_BYTES_MAX})"
-            self.fail(waiting.number, grpc.StatusCode.RESOURCE_EXHAUSTED, why)
-            return
-        self._outgoing.put(
-            waiting.number, payload, lamport=answered.lamport, message=answered.message
-        )
-
-    def fail(self, number: int, code: grpc.StatusCode, details: str) -> None:
-        """Tells the caller why there is no response."""
-        self._outgoing.put(number, b"", status=code.value[0], details=details)
-
-    def release(self, waiting: _Waiting) -> None:
-        """Nobody waits for this call any more."""
-        if self._calls.pop(waiting.number, None) is None:
-            return
-        self._held_bytes -= waiting.size_bytes
-        self._deadlines.drop(waiting.number)
-        self._changed.set()
-
-    def stop(self) -> None:
-        """No more is read; what is answered is written."""
-        self._stopping = True
-        self._reader.cancel()
-
-    # ---------------------------------------------------------------------------------- the stream
-
-    async def run(self) -> None:
-        """Until the caller is gone, breaks the rules, or the node stops."""
-        tasks = {self._reader, self._writer}
-        try:
-            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-            broken = self._broken()
-            if broken is None:
-                await self._drain()
-        finally:
-            for task in tasks:
-                task.cancel()
-            for number in tuple(self._calls):
-                self._abandon(number)
-            self._deadlines.close()
-            await asyncio.gather(*tasks, return_exceptions=True)
-        if broken is not None:
-            await self._context.abort(grpc.StatusCode.INVALID_ARGUMENT, broken)
-        if self._stopping:
-            await self._context.abort(grpc.StatusCode.UNAVAILABLE, STOPS)
-
-    def _broken(self) -> str | None:
-        """Which rule the caller broke."""
-        if not self._reader.done() or self._reader.cancelled():
-            return None
-        error = self._reader.exception()
-        if error is None:
-            return None
-        if isinstance(error, FramesBroken):
-            return printable(str(error))
-        raise error
-
-    async def settle(self) -> None:
-        """Returns once all that was answered is written, or the caller is gone."""
-        while not self._writer.done() and not self._is_written:
-            self._changed.clear()
-            await self._changed.wait()
-
-    @property
-    def _is_written(self) -> bool:
-        return not self._writing and self._outgoing.count == 0
-
-    async def _drain(self) -> None:
-        """Until all is written, and all is answered unless the node stops."""
-        while not self._writer.done():
-            if self._is_written and (self._stopping or not self._calls):
-                return
-            self._changed.clear()
-            await self._changed.wait()
-
-    async def _write(self) -> None:
-        try:
-            while True:
-                batch = await self._outgoing.next()
-                self._writing = True
-                await self._context.write(batch)
-                self._writing = False
-                self._changed.set()
-        except grpc.aio.BaseError:
-            return  # the caller is gone
-        finally:
-            self._changed.set()
-
-    async def _read(self) -> None:
-        """Raises FramesBroken."""
-        while True:
-            try:
-                batch = await self._context.read()
-            except DecodeError as error:
-                raise FramesBroken(f"what came is no frame: {error}") from error
-            except grpc.aio.BaseError:
-                return  # the caller is gone
-            if batch is grpc.aio.EOF:
-                return
-            for frame in batch.frames:
-                while self._is_full():
-                    self._changed.clear()
-                    await self._changed.wait()
-                self._take(frame)
-
-    def _is_full(self) -> bool:
-        return (
-            len(self._calls) + self._outgoing.count >= CALLS_MAX
-            or self._held_bytes + self._outgoing.waiting_bytes >= HELD_BYTES_MAX
-        )
+        self._untaken: deque[node_pb2.RequestFrame] = deque()  # while the stream is full
+        self._will_write = self._is_read = self._stopping = False
 
     # ------------------------------------------------------------------------------------ requests
 
-    def _take(self, frame: node_pb2.RequestFrame) -> None:
-        if frame.abandoned:
-            self._incoming.forget(frame.call)
-            self._abandon(frame.call)
+    def on_message(self, message: bytes) -> None:
+        try:
+            self._untaken += node_pb2.RequestFrames.FromString(message).frames[:]
+        except DecodeError as error:
+            self.finish(Status.INVALID_ARGUMENT, f"what came is no frame: {error}")
             return
-        arrived = self._incoming.take(frame)
-        if arrived is not None:
-            self._accept(arrived)
+        self._take_frames()
 
-    def _accept(self, arrived: Arrived[node_pb2.RequestFrame]) -> None:
-        frame, payload, size_bytes = arrived
-        method = self._methods.get(frame.method)
-        if frame.call in self._calls:
-            raise FramesBroken(f"call {frame.call} is under way already")
+    def _take_frames(self) -> bool:
+        """Says whether there was room for all of them."""
+        frames, outgoing, now_s = self._untaken, self._outgoing, monotonic()
+        try:
+            while frames:
+                if (
+                    len(self._calls) + outgoing.count >= CALLS_MAX
+                    or self._held_bytes + outgoing.waiting_bytes >= HELD_BYTES_MAX
+                ):
+                    self.pause_reading()
+                    return False
+                frame = frames.popleft()
+                if frame.abandoned:
+                    self._incoming.forget(frame.call)
+                    self._abandon(frame.call)
+                elif not frame.more and self._incoming.first is None:
+                    self._accept(frame, frame.part, now_s)
+                elif arrived := self._incoming.take(frame):
+                    self._accept(arrived.frame, arrived.payload, now_s, arrived.size_bytes)
+        except FramesBroken as error:
+            frames.clear()
+            self.finish(Status.INVALID_ARGUMENT, str(error))
+            return False
+        return True
+
+    def _accept(
+        self, frame: node_pb2.RequestFrame, payload: bytes | None, now_s: float, size_bytes: int = 0
+    ) -> None:
+        call, method = frame.call, self._methods.get(frame.method)
+        if call in self._calls:
+            raise FramesBroken(f"call {call} is under way already")
         if method is None:
-            self.fail(frame.call, grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+            self._fail(call, *NO_METHOD)
             return
         if payload is None:
-            why = f"SERVER: Received message larger than max ({size_bytes} vs. {RECEIVE_BYTES_MAX})"
-            self.fail(frame.call, grpc.StatusCode.RESOURCE_EXHAUSTED, why)
+            self._fail(call, *too_large("SERVER: Received", size_bytes))
             return
         try:
             request = method.request_type.FromString(payload)
         except DecodeError:
-            self.fail(frame.call, grpc.StatusCode.INTERNAL, "the request is no message")
+            self._fail(call, *NO_REQUEST)
             return
-        message = frame.message[:80] or self._causality.next_message()
-        lamport = min(frame.lamport, LAMPORT_MAX)
-        self._causality.received(message, self._node, method.name, "request", lamport)
-        waiting = _Waiting(self, frame.call, size_bytes)
-        self._calls[frame.call] = waiting
-        self._held_bytes += size_bytes
-        if frame.timeout_ms:
-            self._deadlines.set(frame.call, frame.timeout_ms)
-        waiting.caller = self._host.accept(self._node, method, request, message, waiting)
+        caller = self._host.accept(
+            self._node, method, request, frame.lamport, frame.message[:80], self, call
+        )
+        self._calls[call] = caller, len(payload)
+        self._held_bytes += len(payload)
+        if timeout_ms := frame.timeout_ms:
+            self._deadlines.set(call, now_s + timeout_ms / 1000)
 
-    def _abandon(self, number: int) -> None:
-        """The caller of this call waits no longer."""
-        waiting = self._calls.get(number)
-        if waiting is None:
+    def _abandon(self, call: int) -> None:
+        if call in self._calls:
+            self._host.abandon(self._release(call))
+
+    def _release(self, call: int) -> Caller:
+        caller, size_bytes = self._calls.pop(call)
+        self._held_bytes -= size_bytes
+        self._deadlines.drop(call)
+        if not self._will_write:
+            self._write_soon()
+        return caller
+
+    # ----------------------------------------------------------------------------------- responses
+
+    def respond(self, call: int, response: Message, lamport: int, message: str) -> None:
+        self._release(call)
+        payload = response.SerializeToString()
+        if len(payload) > RECEIVE_BYTES_MAX:
+            self._fail(call, *too_large("SERVER: Sent", len(payload)))
             return
-        self.release(waiting)
-        if waiting.caller is not None:
-            self._host.abandon(waiting.caller)
+        frame = self._outgoing.put(call, payload)
+        frame.lamport, frame.message = lamport, message
+
+    def stopped(self, call: int) -> None:
+        self._fail(call, Status.UNAVAILABLE, STOPS)
+
+    def _fail(self, call: int, status: Status, details: str) -> None:
+        frame = self._outgoing.put(call, b"")
+        frame.status, frame.details = status, details
+        self._write_soon()
+
+    def _write_soon(self) -> None:
+        if not self._will_write:
+            self._will_write = True
+            self.connection.turn.at_end(self._write)
+
+    def _write(self) -> None:
+        """Writes what the caller takes, and reads on if that has made room."""
+        self._will_write = False
+        if not self.is_open:
+            return
+        while self._outgoing.count and not self.unsent:
+            self.reply(self._outgoing.take().SerializeToString())
+            self.connection.flush()
+        if self._stopping:
+            if not self._outgoing.count:
+                super().stop()
+        elif self._untaken:
+            if self._take_frames():
+                self.resume_reading()
+        elif self._is_read and not self._calls and not self._outgoing.count:
+            self.finish(Status.OK)
+
+    def on_drained(self) -> None:
+        super().on_drained()
+        self._write_soon()
+
+    # ------------------------------------------------------------------------------------- the end
+
+    def stop(self) -> None:
+        """No more is read; what is answered is written."""
+        self._stopping = True
+        self.pause_reading()
+        self._write()
+
+    def on_end(self) -> None:
+        self._is_read = True
+        self._write_soon()
+
+    def on_closed(self) -> None:
+        for call in tuple(self._calls):
+            self._abandon(call)
+        self._deadlines.close()

@@ -510,6 +510,6 @@ async def test_a_node_needs_no_openssl_and_no_web_server(tmp_path: Path) -> None
     """What would double the size of a node is not loaded into it."""
     async with running(tmp_path) as cluster:
         maps = _maps(cluster.pid("n1"))
-        assert "cygrpc" in maps
-        for library in ("libcrypto", "libssl", "aiohttp"):
+        assert "_upb" in maps
+        for library in ("libcrypto", "libssl", "aiohttp", "cygrpc"):
             assert library not in maps

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -17,13 +15,12 @@ SIZES = st.sampled_from(
 )
 
 
-def outgoing(unwanted: set[int] | None = None) -> Outgoing[node_pb2.RequestFrames]:
-    nobody = unwanted if unwanted is not None else set()
-    return Outgoing(node_pb2.RequestFrames, lambda call: call not in nobody)
+def outgoing() -> Outgoing[node_pb2.RequestFrames]:
+    return Outgoing(node_pb2.RequestFrames)
 
 
-async def drained(queue: Outgoing[node_pb2.RequestFrames]) -> list[node_pb2.RequestFrames]:
-    return [await queue.next() for _ in iter(lambda: queue.count, 0)]
+def drained(queue: Outgoing[node_pb2.RequestFrames]) -> list[node_pb2.RequestFrames]:
+    return [queue.take() for _ in iter(lambda: queue.count, 0)]
 
 
 def payload(call: int, size_bytes: int) -> bytes:
@@ -31,13 +28,13 @@ def payload(call: int, size_bytes: int) -> bytes:
 
 
 @given(st.lists(SIZES, min_size=1, max_size=12))
-async def test_what_is_put_in_arrives_once_and_whole(sizes: list[int]) -> None:
+def test_what_is_put_in_arrives_once_and_whole(sizes: list[int]) -> None:
     """Small, large or empty, each message comes out with its own bytes and its own head."""
     queue, incoming = outgoing(), Incoming[node_pb2.RequestFrame]()
     for call, size_bytes in enumerate(sizes, 1):
-        queue.put(call, payload(call, size_bytes), method=f"/m/{call}", lamport=call)
+        queue.put(call, payload(call, size_bytes)).method = f"/m/{call}"
     found = {}
-    for batch in await drained(queue):
+    for batch in drained(queue):
         assert batch.ByteSize() < 2 * BATCH_BYTES + PART_BYTES
         for frame in batch.frames:
             arrived = incoming.take(frame)
@@ -49,50 +46,39 @@ async def test_what_is_put_in_arrives_once_and_whole(sizes: list[int]) -> None:
     assert queue.waiting_bytes == 0
 
 
-async def test_small_messages_pass_a_large_one_and_do_not_hold_it_up() -> None:
+def test_small_messages_pass_a_large_one_and_do_not_hold_it_up() -> None:
     """Every batch has a part of what is large, and the small ones that wait."""
     queue = outgoing()
     queue.put(1, payload(1, 4 * PART_BYTES))
     queue.put(2, b"small")
-    assert [frame.call for frame in (await queue.next()).frames] == [2, 1]
+    assert [frame.call for frame in queue.take().frames] == [2, 1]
     queue.put(3, b"small")
-    assert [frame.call for frame in (await queue.next()).frames] == [3, 1]
+    assert [frame.call for frame in queue.take().frames] == [3, 1]
 
 
-async def test_large_messages_travel_one_after_the_other() -> None:
+def test_large_messages_travel_one_after_the_other() -> None:
     """So no end ever holds two that are incomplete."""
     queue = outgoing()
     for call in (1, 2):
         queue.put(call, payload(call, 2 * PART_BYTES))
-    calls = [frame.call for batch in await drained(queue) for frame in batch.frames]
+    calls = [frame.call for batch in drained(queue) for frame in batch.frames]
     assert calls == [1, 1, 2, 2]
 
 
-async def test_what_nobody_waits_for_is_not_sent() -> None:
-    """Before its first part it is dropped, after that its receiver is told."""
-    unwanted: set[int] = set()
-    queue = outgoing(unwanted)
-    queue.put(1, payload(1, 4 * PART_BYTES))
-    queue.put(2, payload(2, 4 * PART_BYTES))
-    queue.put(3, b"small")
-    await queue.next()
-    unwanted |= {1, 2}
-    queue.put(4, b"", abandoned=True)
-    frames = [frame for batch in await drained(queue) for frame in batch.frames]
-    assert [(frame.call, frame.abandoned) for frame in frames] == [(4, True), (1, True)]
+def test_what_nobody_waits_for_is_not_sent() -> None:
+    """Before its first part it is dropped. After that its receiver is told, before the next large
+    message begins."""
+    queue = outgoing()
+    for call in (1, 2, 3):
+        queue.put(call, payload(call, 2 * PART_BYTES))
+    queue.put(4, b"small")
+    queue.take()
+    for call in (5, 6):
+        queue.put(call, b"small")
+    assert [queue.withdraw(call) for call in (2, 1, 4, 5)] == [True, True, False, True]
+    sent = [(frame.call, frame.abandoned) for batch in drained(queue) for frame in batch.frames]
+    assert sent == [(1, True), (3, False), (6, False), (3, False)]
     assert queue.waiting_bytes == 0
-
-
-async def test_the_writer_is_woken_by_what_comes() -> None:
-    """`next` waits while there is nothing, and for something that somebody wants."""
-    queue = outgoing({1})
-    waiting = asyncio.create_task(queue.next())
-    queue.put(1, b"nobody wants it")
-    await asyncio.sleep(0)
-    assert not waiting.done()
-    queue.put(2, b"x")
-    async with asyncio.timeout(5):
-        assert [frame.call for frame in (await waiting).frames] == [2]
 
 
 def part(call: int, size_bytes: int, *, more: bool) -> node_pb2.RequestFrame:

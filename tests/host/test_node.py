@@ -20,10 +20,10 @@ from nodes.cluster.api import Indeterminate, Refused, RuntimeFailure
 from nodes.cluster.rpc_client import Channels, ControlClient, RpcClient
 from nodes.host.config import HostConfig
 from nodes.host.headers import CallHeader
-from nodes.host.rpc import RECEIVE_BYTES_MAX, MessageTypes, control_methods, methods_of, stub_of
-from nodes.host.run import Node
-from nodes.host.server import AddressInUse
+from nodes.host.rpc import RECEIVE_BYTES_MAX, MessageTypes, control_methods, methods_of
+from nodes.host.run import AddressInUse, Node
 from nodes.host.transports import TRANSPORTS, TransportKind
+from nodes.host.unary_client import stub_of
 from nodes.timeline import TimelineEvent
 from protos import node_pb2
 from tests.support import ping_pb2 as pb
@@ -59,9 +59,9 @@ class Pair:
         self.folder = folder
         self.nodes = nodes
         self.addresses = {name: node.address for name, node in nodes.items()}
-        self.channels = Channels()
+        self.channels = Channels("right")
         address_of = self.addresses.__getitem__
-        self.client = RpcClient("right", METHODS, self.channels, address_of, transport)
+        self.client = RpcClient(METHODS, self.channels, address_of, transport)
         self.control = ControlClient("secret", self.channels, MessageTypes((pb,)))
 
     async def ask(self, node: str, request: Message, *, timeout_ms: int = 5_000) -> Any:

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from google.protobuf.message import Message
 
 from nodes.core import (
     Append,
@@ -34,10 +35,11 @@ from nodes.host.causality import Causality
 from nodes.host.clock import SkewedClock
 from nodes.host.crash_points import CrashPoints
 from nodes.host.peers import Deliver
-from nodes.host.process import CoreFailed, Host, Stopped
+from nodes.host.process import CoreFailed, Host
 from nodes.host.recorder import Recorder
 from nodes.host.rpc import methods_of
 from nodes.host.storage import StorageFailed
+from nodes.host.turn import running_turn
 from protos import node_pb2
 from tests.support import ping_pb2 as pb
 
@@ -136,6 +138,20 @@ class Wire:
         self.sent.append((call, deliver))
 
 
+class Stopped(Exception):
+    """The host ended before it had a response."""
+
+
+class Answer(asyncio.Future[Message]):
+    """The Waiter of one call."""
+
+    def respond(self, call: int, response: Message, lamport: int, message: str) -> None:
+        self.set_result(response)
+
+    def stopped(self, call: int) -> None:
+        self.set_exception(Stopped())
+
+
 class Bench:
     """A host with a scripted core, disk and wire; `journal` has what left it, in order."""
 
@@ -162,7 +178,8 @@ class Bench:
 
     def ask(self, text: str) -> asyncio.Future[Any]:
         request = pb.EchoRequest(text=text)
-        _, answered = self.host.submit("client", METHODS[pb.EchoRequest], request, text)
+        answered = Answer()
+        self.host.accept("client", METHODS[pb.EchoRequest], request, 0, text, answered, 0)
         answered.add_done_callback(self._note_answer(text))
         return answered
 
@@ -264,8 +281,6 @@ async def test_a_quick_commit_runs_on_the_loop_and_a_slow_one_does_not(
         for _ in range(20):
             await made.ask("small")
         assert inline[-1:] == [True]
-        await asyncio.gather(made.ask("small"), made.ask("small"))
-        assert inline[-1:] == [False], "a busy node lets the next batch gather meanwhile"
         assert made.journal[:2] == ["send before", "commit slot"]
 
 
@@ -298,6 +313,22 @@ async def test_what_comes_in_during_a_commit_waits_for_its_end() -> None:
         assert made.core.seen == ["order"]
         made.disk.gate.set()
         await asyncio.gather(first, *rest)
+        assert made.host.commits == 2
+
+
+async def test_what_several_sockets_got_during_a_quick_commit_is_one_batch(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """An idle node commits in the reader's own turn. Right after that, it reads them all first."""
+    monkeypatch.setattr(process, "GATHER_S", 60)
+    async with bench({"order": save_between_sends}, inline_commit_ms_max=1e9) as made:
+        turn, answers = running_turn(), []
+        for _ in range(4):
+            turn.begin()
+            answers.append(made.ask("order"))
+            turn.finish()
+            assert made.host.commits == 1
+        await asyncio.gather(*answers)
         assert made.host.commits == 2
 
 
@@ -449,8 +480,9 @@ async def test_a_failing_disk_ends_the_host_before_anything_is_said() -> None:
 async def test_a_caller_that_left_is_no_trouble() -> None:
     """A response to a caller that gave up is dropped."""
     async with bench({"send": send_only}) as made:
-        caller, answered = made.host.submit(
-            "client", METHODS[pb.EchoRequest], pb.EchoRequest(text="send"), "m"
+        answered = Answer()
+        caller = made.host.accept(
+            "client", METHODS[pb.EchoRequest], pb.EchoRequest(text="send"), 0, "m", answered, 0
         )
         made.host.abandon(caller)
         answered.cancel()

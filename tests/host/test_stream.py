@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from types import SimpleNamespace
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 import grpc
 import grpc.aio
@@ -14,43 +14,59 @@ import pytest
 from google.protobuf.message import Message
 
 from nodes.core import Caller, NodeId
-from nodes.host.carriers import CallBroken, Carried
-from nodes.host.causality import Causality
-from nodes.host.headers import NODE, SESSION, CallHeader
-from nodes.host.process import Answered, Host, Stopped, Waiter
-from nodes.host.recorder import Recorder
+from nodes.host import http2
+from nodes.host.headers import NODE, SESSION
+from nodes.host.listener import Listener
+from nodes.host.process import Host, Waiter
 from nodes.host.rpc import (
     CARRY_PATH,
-    CHANNEL_OPTIONS,
     RECEIVE_BYTES_MAX,
-    SERVER_OPTIONS,
+    CallBroken,
     Method,
+    Status,
     methods_of,
 )
+from nodes.host.server import Services
 from nodes.host.stream_client import StreamCarrier
-from nodes.host.stream_server import CALLS_MAX, HELD_BYTES_MAX, StreamHandlers
+from nodes.host.stream_server import CALLS_MAX, HELD_BYTES_MAX
+from nodes.host.unary_client import CHANNEL_OPTIONS
 from protos import node_pb2
 from tests.support import ping_pb2 as pb
+from tests.support.wire import wire
 
 METHODS = methods_of((pb,))
 ECHO = METHODS[pb.EchoRequest]
 WITHIN_S = 10.0
 
 
+class Carried(NamedTuple):
+    response: Message
+    lamport: int
+    message: str
+
+
 class Desk:
     """In the place of a host: keeps requests until the test answers them."""
 
     def __init__(self) -> None:
-        self.waiting: dict[int, tuple[str, Waiter]] = {}
+        self.waiting: dict[int, tuple[str, Waiter, int]] = {}
+        self.core = SimpleNamespace(env=SimpleNamespace(peers=("n2",)))
         self.abandoned: list[int] = []
         self.accepted = 0
 
     def accept(
-        self, node: NodeId, method: Method, request: Message, message: str, answered: Waiter
+        self,
+        node: NodeId,
+        method: Method,
+        request: Message,
+        lamport: int,
+        message: str,
+        waiter: Waiter,
+        call: int,
     ) -> Caller:
         assert isinstance(request, pb.EchoRequest)
         self.accepted += 1
-        self.waiting[self.accepted] = request.text, answered
+        self.waiting[self.accepted] = request.text, waiter, call
         return Caller(node, self.accepted)
 
     def abandon(self, caller: Caller) -> None:
@@ -58,9 +74,9 @@ class Desk:
         self.waiting.pop(caller.call_id, None)
 
     def answer(self, number: int, text: str | None = None) -> None:
-        asked, answered = self.waiting.pop(number)
+        asked, waiter, call = self.waiting.pop(number)
         response = pb.EchoResponse(text=asked if text is None else text)
-        answered.set_result(Answered(response, 7, "mr"))
+        waiter.respond(call, response, 7, "mr")
 
     async def until(self, holds: Callable[[], bool]) -> None:
         async with asyncio.timeout(WITHIN_S):
@@ -127,14 +143,9 @@ class Bench:
 
     def __init__(self) -> None:
         self.desk = Desk()
-        self.causality = Causality("n1", Recorder("n1", None, began_ms=0), boot=0)
-        self.handlers = StreamHandlers(
-            "right", frozenset({"n2", "client"}), cast(Host, self.desk), self.causality
-        )
-        self.handlers.offer(METHODS.values())
-        self.server = grpc.aio.server(options=SERVER_OPTIONS)
-        self.server.add_generic_rpc_handlers((self.handlers,))
-        self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+        self.services = Services("right", cast(Host, self.desk), METHODS.values(), cast(Any, None))
+        self.server = Listener("127.0.0.1:0")
+        self.address = self.server.address
         self.relay = Relay(self.address)
         self._open: list[StreamCarrier | grpc.aio.Channel] = []
 
@@ -157,13 +168,13 @@ class Bench:
         for one in self._open:
             await one.close()
         await self.relay.close()
-        await self.server.stop(0)
+        await self.server.stop()
 
 
 @pytest.fixture
 async def bench() -> AsyncIterator[Bench]:
     made = Bench()
-    await made.server.start()
+    await made.server.serve(made.services.route)
     await made.relay.open()
     yield made
     await made.close()
@@ -172,12 +183,24 @@ async def bench() -> AsyncIterator[Bench]:
 def ask(
     carrier: StreamCarrier, text: str = "x", timeout_ms: float = 10_000
 ) -> asyncio.Task[Carried]:
-    header = CallHeader("n2", "right", 3, "m")
-    request = pb.EchoRequest(text=text)
-    return asyncio.create_task(carrier.call(ECHO, request, header, timeout_ms))
+    async def call() -> Carried:
+        ended = asyncio.Queue[Any]()
+        request = pb.EchoRequest(text=text)
+        number = carrier.begin(
+            ECHO, request, 3, "m", timeout_ms, lambda *end: ended.put_nowait(end)
+        )
+        try:
+            outcome, lamport, message = await ended.get()
+        finally:
+            carrier.abandon(number)
+        if isinstance(outcome, CallBroken):
+            raise outcome
+        return Carried(outcome, lamport, message)
+
+    return asyncio.create_task(call())
 
 
-async def code_of(call: asyncio.Task[Carried]) -> grpc.StatusCode:
+async def code_of(call: asyncio.Task[Carried]) -> Status:
     with pytest.raises(CallBroken) as broken:
         async with asyncio.timeout(WITHIN_S):
             await call
@@ -214,7 +237,7 @@ async def test_a_broken_connection_fails_all_at_once_and_the_next_call_connects(
     await bench.desk.until(lambda: bench.desk.accepted == 5)
     bench.relay.cut()
     codes = await asyncio.gather(*map(code_of, calls))
-    assert set(codes) == {grpc.StatusCode.UNAVAILABLE}
+    assert set(codes) == {Status.UNAVAILABLE}
     await bench.desk.until(lambda: len(bench.desk.abandoned) == 5)
     loop = asyncio.get_running_loop()
     began_s = loop.time()
@@ -222,7 +245,7 @@ async def test_a_broken_connection_fails_all_at_once_and_the_next_call_connects(
         call = ask(carrier, "again")
         await until_either(bench.desk, 6, call)
         if call.done():
-            assert await code_of(call) is grpc.StatusCode.UNAVAILABLE
+            assert await code_of(call) is Status.UNAVAILABLE
     assert loop.time() - began_s < 5, "the channel's backoff is half a second at most"
     bench.desk.answer(6)
     assert cast(pb.EchoResponse, (await call).response).text == "again"
@@ -253,7 +276,7 @@ async def test_silence_ends_at_the_deadline(bench: Bench) -> None:
     bench.relay.silent.set()
     loop = asyncio.get_running_loop()
     began_s = loop.time()
-    assert await code_of(ask(carrier, timeout_ms=80)) is grpc.StatusCode.DEADLINE_EXCEEDED
+    assert await code_of(ask(carrier, timeout_ms=80)) is Status.DEADLINE_EXCEEDED
     assert loop.time() - began_s >= 0.079
     assert not first.done()
     first.cancel()
@@ -266,7 +289,7 @@ async def test_the_node_forgets_callers_at_their_deadline_or_when_they_leave(ben
     gone = ask(carrier, timeout_ms=60_000)
     await bench.desk.until(lambda: bench.desk.accepted == 2)
     gone.cancel()
-    assert await code_of(late) is grpc.StatusCode.DEADLINE_EXCEEDED
+    assert await code_of(late) is Status.DEADLINE_EXCEEDED
     await bench.desk.until(lambda: sorted(bench.desk.abandoned) == [1, 2])
     more = ask(carrier, "more")
     await bench.desk.until(lambda: bench.desk.accepted == 3)
@@ -402,66 +425,51 @@ async def test_one_stream_cannot_make_the_node_hold_more_than_its_share(bench: B
     await asyncio.gather(*calls)
 
 
-class Sleepy:
-    """In the place of gRPC's context: a caller that sends, and takes nothing until it wakes."""
-
-    def __init__(self) -> None:
-        self.sent: asyncio.Queue[Any] = asyncio.Queue()
-        self.awake = asyncio.Event()
-        self.taken = 0
-
-    def invocation_metadata(self) -> Any:
-        return ((NODE, "client"), (SESSION, "right"))
-
-    async def read(self) -> Any:
-        return await self.sent.get()
-
-    async def write(self, batch: node_pb2.ResponseFrames) -> None:
-        await self.awake.wait()
-        self.taken += sum(not frame.more for frame in batch.frames)
-
-
 async def test_a_reader_that_sleeps_is_not_fed_and_delays_nobody(bench: Bench) -> None:
     """What is answered but not taken is bounded: then no more requests are read from there, while
     another stream is served. Awake, the reader gets all."""
-    sleepy, text = Sleepy(), "x" * (RECEIVE_BYTES_MAX // 2)
-    handler: Any = bench.handlers.service(cast(Any, SimpleNamespace(method=CARRY_PATH)))
-    serving = asyncio.create_task(handler.stream_stream(None, sleepy))
+    text = "x" * (RECEIVE_BYTES_MAX // 2)
     fits = HELD_BYTES_MAX // len(text)
-    for call in range(1, fits + 1):
-        sleepy.sent.put_nowait(frames(echo_frame(call)))
-        await bench.desk.until_accepted(call)
-        bench.desk.answer(call, text)
-    for call in range(fits + 1, fits + 4):
-        sleepy.sent.put_nowait(frames(echo_frame(call)))
-    other = ask(bench.carrier(), "other")
-    await bench.desk.until(lambda: bool(bench.desk.waiting))
-    assert [asked for asked, _ in bench.desk.waiting.values()] == ["other"]
-    bench.desk.answer(fits + 1)
-    await other
-    assert bench.desk.accepted == fits + 1
-    sleepy.awake.set()
-    await bench.desk.until_accepted(fits + 4)
-    for number in tuple(bench.desk.waiting):
-        bench.desk.answer(number, text)
-    sleepy.sent.put_nowait(grpc.aio.EOF)
-    async with asyncio.timeout(WITHIN_S):
-        await serving
-    assert sleepy.taken == fits + 3
+    async with wire(bench.address) as sleepy:
+        sleepy.open(1, CARRY_PATH)
+        for call in range(1, fits + 4):
+            sleepy.send(1, frames(echo_frame(call)))
+            if call <= fits:
+                await bench.desk.until_accepted(call)
+                bench.desk.answer(call, text)
+        await sleepy.ping()
+        other = ask(bench.carrier(), "other")
+        await bench.desk.until(lambda: bool(bench.desk.waiting))
+        assert [asked for asked, *_ in bench.desk.waiting.values()] == ["other"]
+        bench.desk.answer(fits + 1)
+        await other
+        assert bench.desk.accepted == fits + 1
+        for stream in (0, 1):
+            sleepy.write(http2.WINDOW, 0, stream, (2**30).to_bytes(4))
+        sleepy.write(http2.DATA, http2.END_STREAM, 1)
+        ended = asyncio.create_task(sleepy.status())
+        await bench.desk.until_accepted(fits + 4)
+        for number in tuple(bench.desk.waiting):
+            bench.desk.answer(number, text)
+        assert await ended is Status.OK
+        batches = map(node_pb2.ResponseFrames.FromString, sleepy.messages())
+        assert sum(not frame.more for batch in batches for frame in batch.frames) == fits + 3
 
 
-async def test_a_node_that_stops_says_so_and_does_not_linger(bench: Bench) -> None:
+async def test_a_node_that_stops_says_so_and_does_not_linger(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Calls that wait are told; the stream ends, and the server need not wait for its grace."""
     carrier = bench.carrier()
     call = ask(carrier)
     await bench.desk.until(lambda: bench.desk.accepted == 1)
-    _, answered = bench.desk.waiting.pop(1)
-    answered.set_exception(Stopped())
-    bench.handlers.stop()
+    _, waiter, number = bench.desk.waiting.pop(1)
+    waiter.stopped(number)
+    monkeypatch.setattr("nodes.host.listener.GRACE_S", WITHIN_S)
     loop = asyncio.get_running_loop()
     began_s = loop.time()
-    await bench.server.stop(WITHIN_S)
+    await bench.server.stop()
     assert loop.time() - began_s < WITHIN_S / 2
     with pytest.raises(CallBroken, match="the node stops") as broken:
         await call
-    assert broken.value.code is grpc.StatusCode.UNAVAILABLE
+    assert broken.value.code is Status.UNAVAILABLE
