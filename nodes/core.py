@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from types import MappingProxyType
-from typing import Any, ClassVar, TypeAlias, TypeVar, overload
+from typing import Any, ClassVar, TypeAlias, TypeVar, final, overload
 
 from google.protobuf.message import Message
 
@@ -104,6 +104,7 @@ class Started:
     amnesia: bool = False
 
 
+@final
 @fact
 class Requested:
     """A peer or a client asks for something."""
@@ -112,6 +113,7 @@ class Requested:
     request: Message
 
 
+@final
 @fact
 class Responded:
     """A peer answered a call of ours; the call comes along."""
@@ -120,6 +122,7 @@ class Responded:
     response: Message
 
 
+@final
 @fact
 class CallFailed:
     """A call of ours got no response. The peer may or may not have acted on it."""
@@ -128,6 +131,7 @@ class CallFailed:
     reason: str
 
 
+@final
 @fact
 class TimerFired:
     """A timer set earlier ran out."""
@@ -198,6 +202,7 @@ class Call:
     timeout_ms: int
 
 
+@final
 @fact
 class Respond:
     """Answer a request, of this step or of a much earlier one."""
@@ -206,6 +211,7 @@ class Respond:
     response: Message
 
 
+@final
 @fact
 class SetTimer:
     """Start a timer; one timer a name, setting it again replaces it. A delay of 0 fires after all
@@ -250,12 +256,9 @@ SingleEffect: TypeAlias = SingleOrder | Call | Respond | SetTimer | CancelTimer 
 
 def saves_of(effect: Effect) -> tuple[Save, ...]:
     """The slots that an effect replaces, alone or together with others."""
-    match effect:
-        case Save():
-            return (effect,)
-        case SaveAll(saves):
-            return saves
-    return ()
+    if isinstance(effect, Save):
+        return (effect,)
+    return effect.saves if isinstance(effect, SaveAll) else ()
 
 
 @overload
@@ -355,18 +358,18 @@ class Core:
         self.now = now
         self._effects = []
         # Not by `match`, which takes longer than many a handler.
-        if isinstance(event, Requested):
+        if type(event) is Requested:
             request, caller = event.request, event.caller
             response = self._handler("request", type(request))(request, caller)
             if response is not None:
                 self.respond(caller, response)
-        elif isinstance(event, Responded):
+        elif type(event) is Responded:
             call, response = event.call, event.response
             key = (type(call.request), type(response))
             self._handler("response", key)(call.peer, call.request, response)
-        elif isinstance(event, TimerFired):
+        elif type(event) is TimerFired:
             self._handler("timer", event.name)()
-        elif isinstance(event, CallFailed):
+        elif type(event) is CallFailed:
             self.on_call_failed(event.call, event.reason)
         else:
             self.on_start(event)
@@ -390,11 +393,11 @@ class Core:
 
     def call(self, peer: NodeId, request: Message, *, timeout_ms: int) -> None:
         """Sends `request` to `peer`; ends in a response or in `on_call_failed`."""
-        self._effects.append(Call(peer, copy_of(request), timeout_ms))
+        self._effects.append(Call(peer, request.__deepcopy__(), timeout_ms))
 
     def respond(self, caller: Caller, response: Message) -> None:
         """Answers a request, of this step or of an earlier one."""
-        self._effects.append(Respond(caller, copy_of(response)))
+        self._effects.append(Respond(caller, response.__deepcopy__()))
 
     def save(self, slot: str, state: Message) -> None:
         """Replaces the slot's content, durably before any later effect; an empty message removes
@@ -439,9 +442,10 @@ class Core:
         self._effects.append(CrashPoint(name))
 
     def _handler(self, kind: str, key: object) -> Callable[..., Message | None]:
-        name = self._handlers.get((kind, key))
-        if name is None:
-            raise LookupError(f"{type(self).__name__} has no handler for {kind} {key}")
+        try:
+            name = self._handlers[kind, key]
+        except KeyError:
+            raise LookupError(f"{type(self).__name__} has no handler for {kind} {key}") from None
         handler: Callable[..., Message | None] = getattr(self, name)
         return handler
 

@@ -58,7 +58,7 @@ INLINE_SLOT_BYTES_MAX = 256 * 1024  # of one Save; a snapshot may be many megaby
 GATHER_S = 0.0003  # what is read so soon after such a commit has waited for it
 COMMIT_WEIGHT = 0.2  # of the latest commit in the running mean
 
-_OUTWARD = frozenset({Call, Respond, Note})
+_OUTWARD = (Respond, Call, Note)
 
 
 class CoreFailed(Exception):
@@ -286,7 +286,7 @@ class Host:
                     continue
                 self._delays.drop(effect.name)
                 self._timers[effect.name] = effect  # at once; its delay begins in its turn
-            elif type(effect) not in _OUTWARD:
+            elif not isinstance(effect, _OUTWARD):
                 if isinstance(effect, DURABLE):
                     self._durable.append(effect)
                 elif isinstance(effect, CancelTimer):
@@ -316,12 +316,12 @@ class Host:
             message += "r"
             lamport = self._causality.sent(message, caller.node, method.name, "response")
             waiter.respond(call, response, lamport, message)
-        elif type(effect) is Call:
+        elif isinstance(effect, Call):
             try:
                 self._transport.send(effect, self._deliver)
             except LookupError as error:
                 raise self._blame(f"made a call that cannot be sent: {error}") from error
-        elif type(effect) is Note:
+        elif isinstance(effect, Note):
             self._causality.happened(effect.kind, effect.fields)
         elif type(effect) is SetTimer and self._timers.get(effect.name) is effect:
             self._delays.set(effect.name, time.monotonic() + effect.delay_ms / 1000)

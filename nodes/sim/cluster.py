@@ -44,7 +44,7 @@ from nodes.parts.fact import fact
 from nodes.sim.disk import SimDisk
 from nodes.sim.loop import VirtualLoop, run_virtual
 from nodes.sim.network import Complete, SimNetwork
-from nodes.sim.node import TRUE_CLOCK, SimNode, describe
+from nodes.sim.node import DOWN, TRUE_CLOCK, UP, SimNode, describe
 from nodes.timeline import (
     CRASHED,
     FAILED,
@@ -133,7 +133,7 @@ class SimCluster:
 
     async def __aexit__(self, *_: object) -> None:
         for node in self._nodes.values():
-            if node.state != NodeState.DOWN:
+            if node.state != DOWN:
                 node.crash(power_cut=False)
 
     # ------------------------------------------------------------------------------------- Cluster
@@ -207,7 +207,7 @@ class SimCluster:
         not be changed."""
         simulated = self._nodes[node]
         core = simulated.core
-        if core is None or simulated.state is not NodeState.UP:
+        if core is None or simulated.state is not UP:
             return None
         if simulated.viewed_at != simulated.steps:
             simulated.viewed_at, simulated.viewed = simulated.steps, core.view()
@@ -400,7 +400,7 @@ class SimCluster:
 
     def _deliver(self, target: NodeId, caller: Caller, request: Message) -> bool:
         node = self._nodes[target]
-        if node.state is NodeState.DOWN:
+        if node.state is DOWN:
             return False
         if self.options.record:
             message = f"{caller.node}-{caller.call_id}"

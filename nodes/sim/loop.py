@@ -10,9 +10,10 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Coroutine
 from contextvars import Context
+from dataclasses import dataclass
 from heapq import heappop, heappush
 from selectors import SelectSelector
-from typing import Any, TypeVar, TypeVarTuple, Unpack
+from typing import Any, TypeAlias, TypeVar, TypeVarTuple, Unpack
 
 T = TypeVar("T")
 Arguments = TypeVarTuple("Arguments")
@@ -22,57 +23,44 @@ class Deadlock(Exception):
     """The program waits, and nothing is left that could ever happen."""
 
 
-class Timer:
-    """What `VirtualLoop.after` returns: a timer without asyncio's extras, for what the simulator
-    does by the hundred thousand."""
-
-    __slots__ = ("_args", "_callback", "_cancelled", "_loop")
-
-    def __init__(
-        self, loop: VirtualLoop, callback: Callable[..., object], args: tuple[object, ...]
-    ) -> None:
-        self._loop = loop
-        self._callback = callback
-        self._args = args
-        self._cancelled = False
-
-    def cancel(self) -> None:
-        """It will not run; no harm if it has. What it holds is let go at once: a deadline stays in
-        the heap until its moment, long after the call that it was for."""
-        self._cancelled = True
-        self._args = ()
-
-    def _run(self) -> None:
-        try:
-            self._callback(*self._args)
-        except Exception as error:
-            context = {"message": "a timer raised", "exception": error, "handle": self}
-            self._loop.call_exception_handler(context)
+# What `VirtualLoop.after` returns: [when, how many were set before, callback, arguments]. A list,
+# because the simulator makes two per step. A handle takes the callback's place, without arguments.
+Timer: TypeAlias = list[Any]
 
 
-class Look(Timer):
+def cancel(timer: Timer) -> None:
+    """It will not run; no harm if it has. What it holds is let go at once: a deadline stays in the
+    heap until its moment, long after the call that it was for."""
+    timer[2], timer[3] = None, ()
+
+
+@dataclass(slots=True)
+class Look:
     """Comes again and again, and runs once there is news since it was set, or its time is up."""
 
-    __slots__ = ("ends_s", "every_s", "seen")
-
+    awake: asyncio.Future[None]
     every_s: float
     ends_s: float
     seen: int
+    _cancelled: bool = False
+
+    def _run(self) -> None:
+        _wake(self.awake)
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):
     """Time starts at 0 and moves only when everything that is ready has run.
 
     Timers are kept here and not by asyncio: those of one moment run in the order in which they were
-    set, and a heap of tuples is several times faster than one of handles.
+    set, and a heap of lists is several times faster than one of handles.
     """
 
-    _ready: deque[asyncio.Handle | Timer]  # asyncio's own
+    _ready: deque[Any]  # asyncio's own: handles, and our timers
     _stopping: bool
 
     def __init__(self) -> None:
         self.now_s = 0.0
-        self._timers: list[tuple[float, int, asyncio.TimerHandle | Timer]] = []
+        self._timers: list[Timer] = []
         self._timers_set = 0
         self.news = 0  # grows whenever something may have changed
         super().__init__(SelectSelector())
@@ -101,9 +89,9 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 
     def after(self, delay_ms: float, callback: Callable[..., object], *args: object) -> Timer:
         """As `call_later`, at a fraction of the price."""
-        timer = Timer(self, callback, args)
         self._timers_set += 1
-        heappush(self._timers, (self.now_s + delay_ms / 1000, self._timers_set, timer))
+        timer = [self.now_s + delay_ms / 1000, self._timers_set, callback, args]
+        heappush(self._timers, timer)
         return timer
 
     async def sleep(self, delay_ms: float) -> None:
@@ -115,24 +103,23 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         try:
             await awake
         finally:
-            timer.cancel()
+            cancel(timer)
 
     async def next_look(self, seen: int, *, every_s: float, ends_s: float) -> None:
         """Sleeps for `every_s`, and again while `news` is still what was `seen`; not beyond
         `ends_s`."""
         awake = self.create_future()
-        look = Look(self, _wake, (awake,))
-        look.every_s, look.ends_s = every_s, ends_s
-        look.seen = -1 if self._ready else seen  # What is ready may change something yet.
+        # What is ready may change something yet.
+        look = Look(awake, every_s, ends_s, -1 if self._ready else seen)
         self._set(self.now_s + every_s, look)
         try:
             await awake
         finally:
-            look.cancel()
+            look._cancelled = True
 
-    def _set(self, when: float, timer: asyncio.TimerHandle | Timer) -> None:
+    def _set(self, when: float, handle: asyncio.TimerHandle | Look) -> None:
         self._timers_set += 1
-        heappush(self._timers, (when, self._timers_set, timer))
+        heappush(self._timers, [when, self._timers_set, handle, None])
 
     def _run_once(self) -> None:
         """Runs all that is ready. Asyncio's own asks sockets first, and for the time."""
@@ -141,8 +128,18 @@ class VirtualLoop(asyncio.SelectorEventLoop):
             self._jump()
         for _ in range(len(ready)):
             handle = ready.popleft()
-            if not handle._cancelled:
-                handle._run()
+            if type(handle) is not list:
+                if not handle._cancelled:
+                    handle._run()
+            elif handle[2] is not None:
+                try:
+                    handle[2](*handle[3])
+                except Exception as error:
+                    self._raised(handle, error)
+
+    def _raised(self, timer: Timer, error: Exception) -> None:
+        context = {"message": "a timer raised", "exception": error, "handle": timer}
+        self.call_exception_handler(context)
 
     def _jump(self) -> None:
         """Moves on to the next timer, and makes all timers of that moment ready.
@@ -153,23 +150,27 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         while not ready:
             if not timers:
                 raise Deadlock("nothing is scheduled, and the program waits")
-            when, _, timer = heappop(timers)
-            if timer._cancelled:
+            when, _, callback, args = timer = heappop(timers)
+            if callback is None or (args is None and callback._cancelled):
                 continue
             if when > self.now_s:
                 self.now_s = when
             is_alone = not timers or timers[0][0] > self.now_s
-            if is_alone and type(timer) is Timer:
+            if is_alone and args is not None:
                 self.news += 1
-                timer._run()
+                try:
+                    callback(*args)
+                except Exception as error:
+                    self._raised(timer, error)
                 continue
-            if is_alone and type(timer) is Look and self._is_idle(timer):
-                self._set(self.now_s + timer.every_s, timer)
+            if is_alone and type(callback) is Look and self._is_idle(callback):
+                self._set(self.now_s + callback.every_s, callback)
                 continue
-            due = [timer]
+            due = [callback if args is None else timer]
             while timers and timers[0][0] <= self.now_s:
-                due.append(heappop(timers)[2])
-            looks = [one for one in due if type(one) is Look]
+                timer = heappop(timers)
+                due.append(timer[2] if timer[3] is None else timer)
+            looks = [handle for handle in due if type(handle) is Look]
             if len(looks) < len(due):
                 self.news += 1
             elif all(map(self._is_idle, looks)):

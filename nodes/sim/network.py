@@ -15,7 +15,7 @@ from google.protobuf.message import Message
 
 from nodes.cluster.api import Link, LinkState, RpcFault, RuntimeFailure, Stream
 from nodes.core import Caller, NodeId, copy_of
-from nodes.sim.loop import Timer, VirtualLoop
+from nodes.sim.loop import Timer, VirtualLoop, cancel
 
 BLOCKED_BY = "timeout"  # Toxiproxy's toxic that holds everything back
 SLOWED_BY = "latency"
@@ -78,10 +78,10 @@ class SimNetwork:
         """Starts a call; `complete` is called exactly once. Returns the call's id."""
         self._last_call_id += 1
         call_id = self._last_call_id
-        deadline = self._later(timeout_ms, self._end, call_id, None, "deadline")
+        deadline = self._later(timeout_ms, self._fail, call_id, "deadline")
         self._pending[call_id] = Pending(source, target, complete, deadline)
         if self._links and not self._faults(source, target).enabled:
-            self._later(REFUSAL_MS, self._end, call_id, None, "unavailable")
+            self._later(REFUSAL_MS, self._fail, call_id, "unavailable")
             return call_id
         delay_ms = self._delay(source, target, "upstream")
         if not self.rpc_faults.get(source):
@@ -115,32 +115,34 @@ class SimNetwork:
         behind what it had sent already: what was told before a crash stays told."""
         for call_id, pending in list(self._pending.items()):
             if pending.source == node:
-                pending.deadline.cancel()
+                cancel(pending.deadline)
                 del self._pending[call_id]
             elif pending.target == node and not pending.responded:
                 if not self._open(pending.source, pending.target, "downstream"):
                     continue
-                self._later(REFUSAL_MS, self._end, call_id, None, "unavailable")
+                self._later(REFUSAL_MS, self._fail, call_id, "unavailable")
 
     def _arrive(self, call_id: int, source: NodeId, target: NodeId, request: Message) -> None:
         """A request arrives even if its caller has given up on it meanwhile."""
         if self._links and not self._open(source, target, "upstream"):
             return
         if not self.deliver(target, Caller(source, call_id), copy_of(request)):
-            self._end(call_id, None, "unavailable")
+            self._fail(call_id, "unavailable")
 
     def _respond_arrives(self, call_id: int, response: Message) -> None:
         pending = self._pending.get(call_id)
         if pending is None:
             return
         if not self._links or self._open(pending.source, pending.target, "downstream"):
-            self._end(call_id, response, "")
+            del self._pending[call_id]
+            cancel(pending.deadline)
+            pending.complete(response, "")
 
-    def _end(self, call_id: int, response: Message | None, reason: str) -> None:
+    def _fail(self, call_id: int, reason: str) -> None:
         pending = self._pending.pop(call_id, None)
         if pending is not None:
-            pending.deadline.cancel()
-            pending.complete(response, reason)
+            cancel(pending.deadline)
+            pending.complete(None, reason)
 
     # --------------------------------------------------------------------------------------- links
 
@@ -158,7 +160,7 @@ class SimNetwork:
             )
             # Removing a black hole closes its connections, as does severing a link.
             if unblocked or (was.enabled and not now.enabled):
-                self._later(REFUSAL_MS, self._end, call_id, None, "unavailable")
+                self._later(REFUSAL_MS, self._fail, call_id, "unavailable")
 
     def _faults(self, source: NodeId, target: NodeId) -> _LinkFaults:
         return self._links.get((source, target), _CLEAN)

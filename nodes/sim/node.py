@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from google.protobuf.message import Message
@@ -36,12 +37,13 @@ from nodes.core import (
     TimerFired,
 )
 from nodes.sim.disk import SimDisk
-from nodes.sim.loop import Timer
+from nodes.sim.loop import Timer, cancel
 
 if TYPE_CHECKING:
     from nodes.sim.cluster import SimCluster
 
 WALL_CLOCK_BEGAN_MS = 1_700_000_000_000
+UP, DOWN, PAUSED = NodeState.UP, NodeState.DOWN, NodeState.PAUSED  # an enum is slow to ask
 TELLING = (Call, Respond)  # what was ordered before has to be durable
 TRUE_CLOCK = (0, 0.0, 1.0)  # wall = mono + offset, drifting at a rate since a moment
 
@@ -53,7 +55,7 @@ class SimNode:
         self.world = world
         self.node_id = node_id
         self.disk = disk
-        self.state = NodeState.DOWN
+        self.state = DOWN
         self.core: Core | None = None
         self.incarnation = 0
         self.steps = 0
@@ -84,13 +86,13 @@ class SimNode:
         self.told = None
         self.crashed_at = None
         self.ended.clear()
-        self.state = NodeState.UP
+        self.state = UP
         self.core = make_core()
         self.take(self.disk.load(amnesia=self.amnesia))
 
     def crash(self, *, power_cut: bool) -> None:
         """Everything volatile is gone, in the middle of whatever it was."""
-        self.state = NodeState.DOWN
+        self.state = DOWN
         self.incarnation += 1
         self.core = None
         for name in tuple(self._timers):
@@ -104,13 +106,13 @@ class SimNode:
 
     def pause(self) -> None:
         """Stops between two instructions; the kernel goes on taking messages in."""
-        self.state = NodeState.PAUSED
+        self.state = PAUSED
 
     def resume(self) -> None:
         """Goes on as if nothing had happened; no harm if it was not paused."""
-        if self.state != NodeState.PAUSED:
+        if self.state != PAUSED:
             return
-        self.state = NodeState.UP
+        self.state = UP
         frozen, self._frozen = self._frozen, None
         if frozen:
             frozen()
@@ -119,14 +121,21 @@ class SimNode:
     @property
     def between_steps(self) -> bool:
         """Up, and nothing is half done."""
-        return self.state == NodeState.UP and not self._busy
+        return self.state == UP and not self._busy
 
     # -------------------------------------------------------------------------------------- events
 
     def take(self, event: Event) -> None:
-        """Puts an event into the inbox."""
-        if self.state is not NodeState.DOWN:
-            self._inbox.append(event)
+        """Steps an event, or puts it into the inbox if it has to wait."""
+        if self._busy or self._inbox or self.state is not UP or type(event) is TimerFired:
+            if self.state is not DOWN:
+                self._inbox.append(event)
+        else:
+            assert self.core is not None
+            effects = self.world.step(self, self.core, event)
+            self._busy = True
+            self._carry_out(event, effects, 0, written=False)
+        if self._inbox:
             self._work()
 
     def now(self) -> Now:
@@ -139,7 +148,7 @@ class SimNode:
         return Now(mono_ms, WALL_CLOCK_BEGAN_MS + mono_ms + offset_ms + int(drift_ms))
 
     def _work(self) -> None:
-        while self._inbox and self.state is NodeState.UP and not self._busy:
+        while self._inbox and self.state is UP and not self._busy:
             event = self._inbox.popleft()
             if isinstance(event, TimerFired):
                 if self._timers.get(event.name) is not event:
@@ -151,8 +160,9 @@ class SimNode:
             self._carry_out(event, effects, 0, written=False)
 
     def _carry_out(self, event: Event, effects: list[Effect], start: int, *, written: bool) -> None:
-        for position in range(start, len(effects)):
-            effect = effects[position]
+        position = start - 1
+        for effect in effects[start:] if start else effects:
+            position += 1
             self.boundaries += 1
             if self.effects_until_crash is not None and self._crashes_here(effect):
                 return
@@ -160,11 +170,15 @@ class SimNode:
                 self._sync_then(event, effects, position)
                 return
             if isinstance(effect, Call):
-                self._call(effect)
-            elif isinstance(effect, Respond):
+                ended = partial(self._call_ended, self.incarnation, effect)
+                self.world.send(self.node_id, effect.peer, effect.request, effect.timeout_ms, ended)
+            elif type(effect) is Respond:
                 self.world.respond(self.node_id, effect.caller, effect.response)
-            elif isinstance(effect, SetTimer):
-                self._set_timer(effect.name, effect.delay_ms)
+            elif type(effect) is SetTimer:
+                name = effect.name
+                if type(timer := self._timers.get(name)) is list:
+                    cancel(timer)
+                self._timers[name] = self.world.loop.after(effect.delay_ms, self._fire, name)
             elif isinstance(effect, DURABLE):
                 self.disk.write(effect)
                 written = True
@@ -196,7 +210,7 @@ class SimNode:
         def synced() -> None:
             if incarnation != self.incarnation:
                 return
-            if self.state == NodeState.PAUSED:
+            if self.state == PAUSED:
                 self._frozen = synced
                 return
             self.disk.sync()
@@ -231,19 +245,11 @@ class SimNode:
         self.world.crash_now(self.node_id)
         return True
 
-    def _call(self, call: Call) -> None:
-        incarnation = self.incarnation
-
-        def complete(response: Message | None, reason: str) -> None:
-            if incarnation == self.incarnation:
-                ended = CallFailed(call, reason) if response is None else Responded(call, response)
-                self.take(ended)
-
-        self.world.send(self.node_id, call.peer, call.request, call.timeout_ms, complete)
-
-    def _set_timer(self, name: str, delay_ms: int) -> None:
-        self._cancel_timer(name)
-        self._timers[name] = self.world.loop.after(delay_ms, self._fire, name)
+    def _call_ended(
+        self, incarnation: int, call: Call, response: Message | None, reason: str
+    ) -> None:
+        if incarnation == self.incarnation:
+            self.take(CallFailed(call, reason) if response is None else Responded(call, response))
 
     def _fire(self, name: str) -> None:
         self._timers[name] = fired = TimerFired(name)
@@ -251,8 +257,8 @@ class SimNode:
 
     def _cancel_timer(self, name: str) -> None:
         timer = self._timers.pop(name, None)
-        if isinstance(timer, Timer):
-            timer.cancel()
+        if isinstance(timer, list):
+            cancel(timer)
 
 
 def describe(event: Event) -> tuple[str, Message | None]:
