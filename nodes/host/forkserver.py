@@ -1,9 +1,9 @@
 """Forks nodes off a process that has imported already what every node needs: what
 `python -m nodes.host.forkserver` runs. Linux only.
 
-Python, gRPC and a core take a third of a second to import, in each node anew; a fork of a process
-that has imported them takes a few milliseconds and shares their memory. Nothing of gRPC may have
-started before a fork (no channel, no server, no thread), and here nothing has.
+Python, protobuf and a core take a fifth of a second to import, in each node anew; a fork of a
+process that has imported them takes a few milliseconds and shares their memory. No loop and no
+thread may have started before a fork, and here none has.
 
 Standard input is a Unix socket that keeps the bounds of messages. Each one is a JSON object:
 
@@ -109,6 +109,7 @@ def main(arguments: Sequence[str]) -> int:
     """Returns the exit status: of the server, or of a node."""
     parent, *modules = arguments
     tie_to_parent(int(parent))
+    gc.disable()  # imports make no garbage
     with without_openssl():
         from nodes.host import program
 
@@ -117,6 +118,7 @@ def main(arguments: Sequence[str]) -> int:
             with contextlib.suppress(Exception):
                 importlib.import_module(module)
     gc.freeze()  # a collection in a node would write to, and so copy, every page that is shared
+    gc.enable()
     connection = socket.socket(fileno=0)
     if ForkServer(connection).serve():
         connection.detach()  # its descriptor is the node's standard input now

@@ -87,7 +87,7 @@ class Listener:
     async def settle(self) -> None:
         """Returns once the kernel has every response."""
         await asyncio.sleep(0)  # the turn ends
-        while any(caller.has_unsent for caller in self._callers):  # noqa: ASYNC110
+        while any(caller.has_unsent for caller in self._callers):  # noqa: ASYNC110  see below
             await asyncio.sleep(0.002)  # asyncio does not tell when a buffer is empty
 
     async def stop(self) -> None:

@@ -15,7 +15,7 @@ from nodes.host.rpc import MessageTypes
 from nodes.host.tables import SLOTS, RowMalformed, layout_of, read_rows
 from nodes.host.text import printable
 
-FORMAT = "4"
+FORMAT = "5"
 META = ("format", "node", "lab", "wiped", "merged_through", "tables", "commits")
 Bound: TypeAlias = tuple[int, int]  # of a log: its first index, and the one of its next entry
 Row: TypeAlias = tuple[str, int]  # of a slot: the table it is in, and its checksum
@@ -82,6 +82,13 @@ class Recovery:
         for name, type_name, value, found in rows:
             self._check_row(SLOTS, repr(name), found, name, type_name, value)
             self._add(SLOTS, name, self._decode(SLOTS, repr(name), type_name, value), found)
+        # A damaged index would send the next Save to the row of another slot.
+        query = "SELECT name, rowid FROM slots {} ORDER BY name"
+        by_table, by_index = (
+            self._database.execute(query.format(how)).fetchall() for how in ("NOT INDEXED", "")
+        )
+        if by_table != by_index:
+            raise self._damaged("has a damaged index of its slots")
 
     def _load_table(self, table: str) -> None:
         try:
@@ -115,7 +122,9 @@ class Recovery:
 
     def _load_entries(self, log: str, first: int) -> Iterator[Message]:
         rows = self._database.execute(
-            "SELECT position, type, value, checksum FROM logs WHERE log=? ORDER BY position", (log,)
+            "SELECT position, type, value, checksum FROM logs WHERE log=? AND position>=? "
+            "ORDER BY rowid",
+            (log, first),
         )
         for expected, (index, type_name, value, found) in enumerate(rows, first):
             row = f"{log!r}/{index}"

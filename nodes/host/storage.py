@@ -48,6 +48,7 @@ __all__ = ["Storage", "StorageDamaged", "StorageFailed", "moved_bound"]
 CHECKPOINT_PAGES = 250  # until the first, the log grows, and a sync takes twice as long
 WAL_BYTES_MAX = 8 * 1024 * 1024  # what the log shrinks to after a checkpoint
 
+SWEEP_BYTES = 1024 * 1024
 INSERT_ROWS_MAX = 32  # of one statement; SQLite keeps one compiled for each number of rows
 
 EMPTY_LOG: Bound = (1, 1)
@@ -55,17 +56,19 @@ _NO_ROW: Row = ("", 0)
 _ALWAYS_THERE = frozenset({"", SLOTS})
 _LEFTOVERS = (".db-wal", ".db-shm", ".db-journal", ".unsynced", ".new")
 
+# Values may be large, so they come last, and in tables with a rowid: without one, SQLite reads
+# whole rows to compare their keys. Logs have no index, which would cost each commit another page.
 _SCHEMA = """
 CREATE TABLE meta (
     name TEXT PRIMARY KEY, value TEXT NOT NULL, checksum INTEGER NOT NULL
 ) WITHOUT ROWID;
 CREATE TABLE slots (
-    name TEXT PRIMARY KEY, type TEXT NOT NULL, value BLOB NOT NULL, checksum INTEGER NOT NULL
-) WITHOUT ROWID;
+    name TEXT NOT NULL UNIQUE, type TEXT NOT NULL, checksum INTEGER NOT NULL, value BLOB NOT NULL
+);
 CREATE TABLE logs (
-    log TEXT NOT NULL, position INTEGER NOT NULL, type TEXT NOT NULL, value BLOB NOT NULL,
-    checksum INTEGER NOT NULL, PRIMARY KEY (log, position)
-) WITHOUT ROWID;
+    log TEXT NOT NULL, position INTEGER NOT NULL, type TEXT NOT NULL, checksum INTEGER NOT NULL,
+    value BLOB NOT NULL
+);
 CREATE TABLE log_starts (
     log TEXT PRIMARY KEY, first_index INTEGER NOT NULL, checksum INTEGER NOT NULL
 ) WITHOUT ROWID;
@@ -128,6 +131,7 @@ class Storage:
         self._types = types
         self._bounds: dict[str, Bound] = {}
         self._rows: dict[str, Row] = {}
+        self._sweeps: dict[str, int] = {}  # logs with discarded rows: how many go per commit
         self._commits = self._total = 0
         self._homes = _ALWAYS_THERE  # tables that slots are in
         self._wiped = False
@@ -250,6 +254,8 @@ class Storage:
                     total += self._write_log(effect, bounds)
                 else:  # Only the last one of a commit counts.
                     saves |= {save.slot: save for save in saves_of(effect)}
+            if self._sweeps:
+                self._sweep(bounds)
             total += self._write_starts(bounds)
             for slot, save in saves.items():
                 table, row_checksum = rows[slot] = self._write_slot(save)
@@ -288,16 +294,33 @@ class Storage:
 
     def _write_log(self, effect: Append | Truncate | Discard, bounds: dict[str, Bound]) -> int:
         """Returns what it adds to the total, as the next ones do."""
-        first, following = bounds[effect.log] = moved_bound(
-            effect, bounds.get(effect.log, EMPTY_LOG)
+        log, execute = effect.log, self._database.execute
+        before = bounds.get(log, EMPTY_LOG)
+        first, following = bounds[log] = moved_bound(effect, before)
+        if isinstance(effect, Append):
+            return self._append(effect)
+        gone = (
+            (log, following, before[1]) if isinstance(effect, Truncate) else (log, before[0], first)
         )
-        match effect:
-            case Append():
-                return self._append(effect)
-            case Truncate(log):
-                return self._remove_entries("log=? AND position>=?", log, following)
-            case Discard(log):
-                return self._remove_entries("log=? AND position<?", log, first)
+        rows = "FROM logs WHERE log=? AND position>=? AND position<?"
+        query = f"SELECT sum(checksum), max(length(value)) {rows}"
+        total, largest_bytes = execute(query, gone).fetchone()
+        if isinstance(effect, Truncate):
+            execute(f"DELETE {rows}", gone)
+        else:
+            self._sweeps[log] = SWEEP_BYTES // max(largest_bytes or 0, 256) + 1
+        return -int(total or 0)
+
+    def _sweep(self, bounds: dict[str, Bound]) -> None:
+        """Deletes some rows that lie before the start of their log, and at least as many as were
+        appended. All at once could take so long that the node is taken for dead."""
+        for log, rows_max in tuple(self._sweeps.items()):
+            first, following = bounds.get(log, EMPTY_LOG)
+            rows_max += max(0, following - max(first, self._bounds.get(log, EMPTY_LOG)[1]))
+            rows = "SELECT rowid FROM logs WHERE log=? AND position<? LIMIT ?"
+            order = f"DELETE FROM logs WHERE rowid IN ({rows})"
+            if self._database.execute(order, (log, first, rows_max)).rowcount < rows_max:
+                del self._sweeps[log]
 
     def _append(self, effect: Append) -> int:
         total, first = 0, effect.first_index
@@ -313,13 +336,6 @@ class Storage:
                 self._database.execute(_insert_entries(len(portion)), cells)
                 total, first = total + sum(checksums), first + len(portion)
         return total
-
-    def _remove_entries(self, which: str, log: str, position: int) -> int:
-        execute, arguments = self._database.execute, (log, position)
-        query = f"SELECT coalesce(sum(checksum), 0) FROM logs WHERE {which}"
-        total: int = execute(query, arguments).fetchone()[0]
-        execute(f"DELETE FROM logs WHERE {which}", arguments)
-        return -total
 
     def _write_starts(self, bounds: dict[str, Bound]) -> int:
         total = 0
@@ -355,7 +371,8 @@ class Storage:
         type_name, value = state.DESCRIPTOR.full_name, state.SerializeToString()
         row = checksum(name, type_name, value)
         self._database.execute(
-            "INSERT OR REPLACE INTO slots (name, type, value, checksum) VALUES (?,?,?,?)",
+            "INSERT INTO slots (name, type, value, checksum) VALUES (?,?,?,?) ON CONFLICT (name) "
+            "DO UPDATE SET type=excluded.type, value=excluded.value, checksum=excluded.checksum",
             (name, type_name, value, row),
         )
         return row

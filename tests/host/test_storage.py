@@ -534,6 +534,31 @@ def test_discarded_entries_free_their_room(tmp_path: Path) -> None:
     assert max(sizes[100:]) < 1.1 * max(sizes[:100])
 
 
+def test_large_discarded_entries_are_deleted_over_several_commits(tmp_path: Path) -> None:
+    """No commit takes long, and a start in between finds none of them."""
+    with contextlib.closing(open_storage(tmp_path)) as storage:
+        storage.load()
+        storage.commit([Append("log", 1, (pb.EchoRequest(text="x" * 65_536),) * 40 + added(7))])
+        storage.commit([Discard("log", 40)])
+        for rows in (25, 9, 1):
+            with shell(tmp_path) as database:
+                assert database.execute("SELECT count(*) FROM logs").fetchone() == (rows,)
+            assert what_it_holds(storage.load()) == ({}, {"log": (41, [7])})
+            storage.commit([])
+
+
+def test_a_damaged_index_is_refused(filled: Path) -> None:
+    """The rows are whole, but the next Save would not find its own."""
+    raw = (filled / "n1.db").read_bytes()
+    assert raw.count(b"two\x02") == 1
+    (filled / "n1.db").write_bytes(raw.replace(b"two\x02", b"two\x01"))
+    with (
+        contextlib.closing(open_storage(filled)) as storage,
+        pytest.raises(StorageDamaged, match="damaged index"),
+    ):
+        storage.load()
+
+
 def test_state_files_are_private(filled: Path) -> None:
     """Nobody but their owner may read a node's files."""
     assert (filled / "n1.db").stat().st_mode & 0o777 == 0o600

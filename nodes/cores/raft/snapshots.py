@@ -17,6 +17,7 @@ from nodes.core import (
     on_response,
     on_timer,
 )
+from nodes.cores.raft.progress import Progress
 from nodes.cores.raft.replication import Replication
 from nodes.cores.raft.state import LOG
 from protos import raft_pb2 as pb
@@ -56,6 +57,7 @@ class Snapshots(Replication):
         self.snapshot_chunk_bytes = env.number("snapshot_chunk_bytes")
         self.snapshot = pb.Snapshot()
         self.draft: Draft | None = None
+        self.unjoined: Draft | None = None  # finished, but its snapshot has only the last part
         # On a follower: what has arrived of a snapshot that is being sent
         self.incoming = pb.Snapshot()
         self.incoming_term = 0  # of the leader that sends it
@@ -143,7 +145,7 @@ class Snapshots(Replication):
         snapshot = draft.snapshot
         snapshot.data = draft.data[-1]
         self.save(SNAPSHOT, snapshot)
-        snapshot.data = b"".join(draft.data)
+        self.unjoined = draft
         self.snapshot, index = snapshot, snapshot.last_included_index
         self.note("snapshot", index=index)
         self.log.snapshot_index, self.log.snapshot_term = index, snapshot.last_included_term
@@ -155,6 +157,13 @@ class Snapshots(Replication):
             self.log.discard(through)
 
     # ------------------------------------------------------------------------------------ sending
+
+    def needs_snapshot(self, progress: Progress) -> bool:
+        needed = super().needs_snapshot(progress)
+        if needed and self.unjoined:  # Joining takes long, and most snapshots are never sent.
+            self.unjoined.snapshot.data = b"".join(self.unjoined.data)
+            self.unjoined = None
+        return needed
 
     @exercise(part=4, brief="send the next chunk of the snapshot to a follower (section 7)")
     def send_snapshot(self, peer: NodeId) -> None:
@@ -225,15 +234,15 @@ class Snapshots(Replication):
         held = self.incoming
         wanted = (request.term, request.last_included_index, request.last_included_term)
         # Two leaders may write the same state in another order, so their chunks do not mix.
-        if wanted != (self.incoming_term, held.last_included_index, held.last_included_term):
-            self.incoming_term = request.term
-            self.incoming = pb.Snapshot(
-                last_included_index=request.last_included_index,
-                last_included_term=request.last_included_term,
-                configuration=request.configuration,
-            )
-        if request.offset == len(self.incoming.data):
-            self.incoming.data += request.data
+        is_same = wanted == (self.incoming_term, held.last_included_index, held.last_included_term)
+        data = held.data if is_same else b""
+        self.incoming_term = request.term
+        self.incoming = pb.Snapshot(  # A new one: a message keeps the memory of all it ever held.
+            last_included_index=request.last_included_index,
+            last_included_term=request.last_included_term,
+            configuration=request.configuration,
+            data=data + request.data if request.offset == len(data) else data,
+        )
 
     @exercise(part=4, brief="replace state and log; keep entries behind a snapshot that matches")
     def install(self, snapshot: pb.Snapshot, leader: NodeId) -> None:

@@ -19,6 +19,7 @@ from nodes.core import (
     Truncate,
     saves_of,
 )
+from nodes.cores.raft.progress import Progress
 from nodes.sim.cluster import SimCluster
 from nodes.sim.loop import run_virtual
 from nodes.sim.node import SimNode
@@ -143,6 +144,7 @@ def test_a_large_state_is_written_part_by_part() -> None:
         effects = bench.fire("snapshot")
     assert steps > 5
     assert bench.view.snapshot_index == 11
+    assert bench.core.needs_snapshot(Progress(0, 0, 0)), "its parts are joined for a follower"
     state = pb.SnapshotData.FromString(bench.core.snapshot.data).state
     assert (len(state.values), state.values["x"]) == (11, b"then")
     bench.restart()
