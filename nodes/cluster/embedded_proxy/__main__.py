@@ -15,6 +15,7 @@ import socket
 import sys
 import threading
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from nodes.lean import without_openssl
@@ -23,9 +24,8 @@ from nodes.lifeline import tie_to_parent
 with without_openssl():
     import asyncio
 
-    from aiohttp import web
-
-    from nodes.cluster.embedded_proxy.http_api import make_application
+    from nodes.cluster.embedded_proxy.http_api import Api
+    from nodes.cluster.embedded_proxy.http_server import serve_connection
     from nodes.cluster.embedded_proxy.proxies import ProxyCollection
 
 
@@ -66,23 +66,22 @@ def loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
 
 async def _serve(listener: socket.socket) -> None:
     collection = ProxyCollection()
-    runner = web.AppRunner(make_application(collection), access_log=None, shutdown_timeout=0.5)
-    await runner.setup()
     ended = asyncio.Event()
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(_report)
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, ended.set)
+    serve = partial(serve_connection, Api(collection).answer)
+    # asyncio tries as many accepts at once as the backlog says, also when all of them fail.
+    server = await asyncio.start_server(serve, sock=listener, backlog=16)
     try:
-        # asyncio tries as many accepts at once as the backlog says, also when all of them fail.
-        await web.SockSite(runner, listener, backlog=16).start()
         host, port = listener.getsockname()
         print(json.dumps({"api": f"{host}:{port}"}), flush=True)
         threading.Thread(target=_watch_input, args=(loop, ended), daemon=True).start()
         await ended.wait()
     finally:
+        server.close()
         await collection.stop()
-        await runner.cleanup()
 
 
 def _report(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

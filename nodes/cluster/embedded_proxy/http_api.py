@@ -9,9 +9,9 @@ from __future__ import annotations
 import json
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final, TypeAlias
+from urllib.parse import unquote
 
-from aiohttp import web
-
+from nodes.cluster.embedded_proxy.http_server import Request, Response
 from nodes.cluster.embedded_proxy.proxies import (
     ApiError,
     Proxy,
@@ -26,59 +26,66 @@ from nodes.cluster.embedded_proxy.toxics import TOXICS
 # The API that is followed, and who follows it.
 VERSION: Final = "2.12.0-faultlab"
 
-_BODY_BYTES_MAX: Final = 1024 * 1024
 _LOOPBACK_HOSTS: Final = ("127.0.0.1", "localhost", "[::1]")
-_Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
+_Handler: TypeAlias = Callable[[Request], Awaitable[Response]]
 _MISSING: Final = object()
 
 
-def make_application(collection: ProxyCollection) -> web.Application:
+class Api:
     """The API over these proxies."""
-    api = _Api(collection)
-    application = web.Application(middlewares=[_guarded], client_max_size=_BODY_BYTES_MAX)
-    one_proxy, its_toxics = "/proxies/{proxy}", "/proxies/{proxy}/toxics"
-    one_toxic = its_toxics + "/{toxic}"
-    application.add_routes(
-        [
-            web.get("/version", api.version, allow_head=False),
-            web.post("/reset", api.reset),
-            web.post("/populate", api.populate),
-            web.get("/proxies", api.list_proxies, allow_head=False),
-            web.post("/proxies", api.create_proxy),
-            web.get(one_proxy, api.show_proxy, allow_head=False),
-            web.post(one_proxy, api.update_proxy),
-            web.patch(one_proxy, api.update_proxy),
-            web.delete(one_proxy, api.delete_proxy),
-            web.get(its_toxics, api.list_toxics, allow_head=False),
-            web.post(its_toxics, api.create_toxic),
-            web.get(one_toxic, api.show_toxic, allow_head=False),
-            web.post(one_toxic, api.update_toxic),
-            web.patch(one_toxic, api.update_toxic),
-            web.delete(one_toxic, api.delete_toxic),
-        ]
-    )
-    return application
 
-
-class _Api:
     def __init__(self, collection: ProxyCollection) -> None:
         self._collection = collection
+        self._routes: Mapping[tuple[str, ...], Mapping[str, _Handler]] = {
+            ("version",): {"GET": self.version},
+            ("reset",): {"POST": self.reset},
+            ("populate",): {"POST": self.populate},
+            ("proxies",): {"GET": self.list_proxies, "POST": self.create_proxy},
+            ("proxies", "*"): {
+                "GET": self.show_proxy,
+                "POST": self.update_proxy,
+                "PATCH": self.update_proxy,
+                "DELETE": self.delete_proxy,
+            },
+            ("proxies", "*", "toxics"): {"GET": self.list_toxics, "POST": self.create_toxic},
+            ("proxies", "*", "toxics", "*"): {
+                "GET": self.show_toxic,
+                "POST": self.update_toxic,
+                "PATCH": self.update_toxic,
+                "DELETE": self.delete_toxic,
+            },
+        }
 
-    async def version(self, _request: web.Request) -> web.Response:
+    async def answer(self, request: Request) -> Response:
+        if refusal := _refusal(request):
+            return Response(403, f"{refusal}\n")
+        route = ("*" if place % 2 and part else part for place, part in enumerate(_path(request)))
+        handlers = self._routes.get(tuple(route))
+        if handlers is None:
+            return Response(404, "404 page not found\n")
+        if request.method not in handlers:
+            return Response(405)
+        try:
+            return await handlers[request.method](request)
+        except ApiError as error:
+            text = json.dumps({"error": error.message, "status": error.status})
+            return Response(error.status, f"{text}\n")
+
+    async def version(self, _request: Request) -> Response:
         return _json({"version": VERSION})
 
-    async def reset(self, _request: web.Request) -> web.Response:
+    async def reset(self, _request: Request) -> Response:
         async with self._collection.lock:
             for proxy in self._collection.proxies.values():
                 proxy.start()
                 proxy.remove_all_toxics()
-        return web.Response(status=204)
+        return Response(204)
 
-    async def populate(self, request: web.Request) -> web.Response:
+    async def populate(self, request: Request) -> Response:
         added: list[Proxy] = []
         failure: ApiError | None = None
         try:
-            wanted = self._wanted(await _body(request))
+            wanted = self._wanted(_body(request))
             async with self._collection.lock:
                 for proxy, enabled in wanted:
                     added.append(await self._collection.add_or_replace(proxy, enabled))
@@ -106,12 +113,12 @@ class _Api:
             wanted.append((proxy, _flag(fields, "enabled", True)))
         return wanted
 
-    async def list_proxies(self, _request: web.Request) -> web.Response:
+    async def list_proxies(self, _request: Request) -> Response:
         proxies = self._collection.proxies
         return _json({name: proxy.as_json() for name, proxy in sorted(proxies.items())})
 
-    async def create_proxy(self, request: web.Request) -> web.Response:
-        fields = _fields(await _body(request))
+    async def create_proxy(self, request: Request) -> Response:
+        fields = _fields(_body(request))
         name, upstream = _text(fields, "name", ""), _text(fields, "upstream", "")
         enabled = _flag(fields, "enabled", True)
         listen = _text(fields, "listen", "")
@@ -123,12 +130,12 @@ class _Api:
             await self._collection.add(proxy, enabled)
         return _json(proxy.as_json(), 201)
 
-    async def show_proxy(self, request: web.Request) -> web.Response:
+    async def show_proxy(self, request: Request) -> Response:
         return _json(self._proxy(request).as_json())
 
-    async def update_proxy(self, request: web.Request) -> web.Response:
+    async def update_proxy(self, request: Request) -> Response:
         self._proxy(request)  # one that is not there is said before a bad body is
-        fields = _fields(await _body(request))
+        fields = _fields(_body(request))
         async with self._collection.lock:
             proxy = self._proxy(request)
             await proxy.update(
@@ -138,18 +145,16 @@ class _Api:
             )
         return _json(proxy.as_json())
 
-    async def delete_proxy(self, request: web.Request) -> web.Response:
+    async def delete_proxy(self, request: Request) -> Response:
         async with self._collection.lock:
-            await self._collection.remove(request.match_info["proxy"])
-        return web.Response(status=204)
+            await self._collection.remove(_path(request)[1])
+        return Response(204)
 
-    async def list_toxics(self, request: web.Request) -> web.Response:
+    async def list_toxics(self, request: Request) -> Response:
         return _json([toxic_as_json(toxic) for toxic in self._proxy(request).toxics()])
 
-    async def create_toxic(self, request: web.Request) -> web.Response:
-        self._proxy(request)
-        fields = _fields(await _body(request))
-        proxy = self._proxy(request)
+    async def create_toxic(self, request: Request) -> Response:
+        proxy, fields = self._proxy(request), _fields(_body(request))
         toxic_type, stream = _text(fields, "type", ""), _text(fields, "stream", "downstream")
         toxicity = _number(fields, "toxicity", 1.0)
         attributes = _known_attributes(toxic_type, fields.get("attributes"))
@@ -159,13 +164,11 @@ class _Api:
         proxy.add_toxic(toxic)
         return _json(toxic_as_json(toxic))
 
-    async def show_toxic(self, request: web.Request) -> web.Response:
+    async def show_toxic(self, request: Request) -> Response:
         return _json(toxic_as_json(self._toxic(request)))
 
-    async def update_toxic(self, request: web.Request) -> web.Response:
-        self._toxic(request)
-        fields = _fields(await _body(request))
-        toxic = self._toxic(request)
+    async def update_toxic(self, request: Request) -> Response:
+        toxic, fields = self._toxic(request), _fields(_body(request))
         given = _known_attributes(toxic.type, fields.get("attributes"))
         attributes, toxicity = checked_values(
             toxic.type, toxic.attributes | given, _number(fields, "toxicity", toxic.toxicity)
@@ -173,66 +176,48 @@ class _Api:
         self._proxy(request).update_toxic(toxic, attributes, toxicity)
         return _json(toxic_as_json(toxic))
 
-    async def delete_toxic(self, request: web.Request) -> web.Response:
+    async def delete_toxic(self, request: Request) -> Response:
         self._proxy(request).remove_toxic(self._toxic(request))
-        return web.Response(status=204)
+        return Response(204)
 
-    def _proxy(self, request: web.Request) -> Proxy:
-        return self._collection.get(request.match_info["proxy"])
+    def _proxy(self, request: Request) -> Proxy:
+        return self._collection.get(_path(request)[1])
 
-    def _toxic(self, request: web.Request) -> ToxicDefinition:
-        return self._proxy(request).toxic(request.match_info["toxic"])
+    def _toxic(self, request: Request) -> ToxicDefinition:
+        return self._proxy(request).toxic(_path(request)[3])
 
 
 # ------------------------------------------------------------------------- who may ask, and errors
 
 
-@web.middleware
-async def _guarded(request: web.Request, handler: _Handler) -> web.StreamResponse:
-    refusal = _refusal(request)
-    if refusal:
-        return _plain(f"{refusal}\n", 403)
-    try:
-        return await handler(request)
-    except ApiError as error:
-        text = json.dumps({"error": error.message, "status": error.status})
-        return _plain(f"{text}\n", error.status)
-    except web.HTTPNotFound:
-        return _plain("404 page not found\n", 404)
-    except web.HTTPMethodNotAllowed:
-        return web.Response(status=405)
+def _path(request: Request) -> list[str]:
+    return [unquote(part) for part in request.target.partition("?")[0].split("/")[1:]]
 
 
-def _refusal(request: web.Request) -> str | None:
-    if request.headers.get("User-Agent", "").startswith("Mozilla/"):
+def _refusal(request: Request) -> str | None:
+    if request.headers.get("user-agent", "").startswith("Mozilla/"):
         return "User agent not allowed"
-    if "Origin" in request.headers or "Sec-Fetch-Site" in request.headers:
+    if "origin" in request.headers or "sec-fetch-site" in request.headers:
         return "requests from web pages are not allowed"
-    host = request.headers.get("Host", "").lower()
+    host = request.headers.get("host", "").lower()
     name = host.rpartition(":")[0] if not host.endswith("]") and ":" in host else host
     if name not in _LOOPBACK_HOSTS:
         return "the Host header must name this machine's loopback address"
     return None
 
 
-def _plain(text: str, status: int) -> web.Response:
-    headers = {"X-Content-Type-Options": "nosniff"}
-    return web.Response(text=text, status=status, headers=headers)
-
-
-def _json(value: object, status: int = 200) -> web.Response:
+def _json(value: object, status: int = 200) -> Response:
     text = json.dumps(value, separators=(",", ":"))
-    return web.Response(text=text, status=status, content_type="application/json")
+    return Response(status, text, "application/json")
 
 
 # ------------------------------------------------------------ reading bodies the way Toxiproxy does
 
 
-async def _body(request: web.Request) -> Any:
-    try:
-        text = (await request.read()).decode("utf-8", "replace")
-    except web.HTTPRequestEntityTooLarge:
-        raise ApiError("bad request body: too large", 400) from None
+def _body(request: Request) -> Any:
+    if request.body is None:
+        raise ApiError("bad request body: too large", 400)
+    text = request.body.decode("utf-8", "replace")
     if not text.strip():
         raise ApiError("bad request body: EOF", 400)
     try:
