@@ -1,8 +1,8 @@
-"""The ceiling: what a replicated log of three Python processes can reach here, and no more.
+"""The ceiling: what a replicated log of three Python processes can reach on gRPC's own library.
 
 A fixed leader, group commit, raw bytes. It batches what waits, appends with fsync (SQLite FULL)
 while it sends to its followers, who fsync, too, and answers at a majority. No election, no repair
-of logs, no state machine: so a real Raft must be slower.
+of logs, no state machine: so a real Raft on that library must be slower.
 
 A node runs as `python -m tests.benchmarks.ceiling PARENT_PID FOLDER unary|stream`. It prints where
 it listens; a line on stdin with its followers' addresses makes it the leader.

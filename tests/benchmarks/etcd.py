@@ -1,12 +1,15 @@
 """etcd as a peer: three members of the `etcd` on PATH (Debian: etcd-server), on free ports.
 
-Where `etcd-load` is on PATH, too (etcd_load.go), it is asked by its own client as well.
+Where `etcd-load` is on PATH, too (etcd_load.go), it is asked by its own client as well. A second
+`etcd` further down the PATH is measured beside the first.
 """
 
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
+import subprocess
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
@@ -76,8 +79,10 @@ class Etcd:
     elects = True
 
     def __init__(self, path: str, nodes: int) -> None:
+        told = subprocess.run([path, "--version"], capture_output=True, text=True, check=False)
+        version = told.stdout.partition("\n")[0].removeprefix("etcd Version: ")
         self.note = (
-            "durable (fsync), no proxy, Python gRPC client, unary calls; "
+            f"{version}, durable (fsync), no proxy, Python gRPC client, unary calls; "
             f"heartbeat {HEARTBEAT_MS} ms, election {ELECTION_MS_MIN} ms"
         )
         self._path = path
@@ -265,10 +270,16 @@ def _message(field: int | bytes) -> bytes:
 
 def contenders(nodes: int) -> list[Etcd]:
     """As a benchmark finds its peers. Raises Left."""
-    path = shutil.which("etcd")
-    if path is None:
+    places = (shutil.which("etcd", path=folder) for folder in os.get_exec_path())
+    paths = list(dict.fromkeys(os.path.realpath(place) for place in places if place))
+    if not paths:
         raise Left("there is no etcd on PATH; on Debian and Ubuntu: apt install etcd-server")
-    found = [Etcd(path, nodes)]
+    found = [Etcd(paths[0], nodes)]
     if client := shutil.which("etcd-load"):
-        found.append(EtcdByItsOwnClient(path, nodes, client))
+        found.append(EtcdByItsOwnClient(paths[0], nodes, client))
+    else:
+        found[0].note += "; its Go client gets more out of it: tests/benchmarks/etcd_load.go"
+    for path in paths[1:2]:
+        found.append(EtcdByItsOwnClient(path, nodes, client) if client else Etcd(path, nodes))
+        found[-1].name = "second etcd"
     return found

@@ -1,4 +1,5 @@
-// Writes to an etcd member by etcd's own client: the fastest that it can be asked.
+// Writes to an etcd member by etcd's own client: the fastest that it can be asked. All writers
+// share one connection, as ours do; with one each, etcd does a third fewer writes.
 //
 //	etcd-load ADDRESS CLIENTS VALUE_BYTES MILLISECONDS KEYS
 //
@@ -32,29 +33,26 @@ func number(place int) int {
 
 func main() {
 	value, keys := strings.Repeat("x", number(3)), int64(number(5))
-	clients, took := make([]*clientv3.Client, number(2)), make([][]time.Duration, number(2))
+	took := make([][]time.Duration, number(2))
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{os.Args[1]}})
+	if err != nil {
+		log.Fatal(err)
+	}
 	var writes atomic.Int64
-	put := func(client *clientv3.Client) time.Duration {
+	put := func() time.Duration {
 		key, began := fmt.Sprintf("k%d", writes.Add(1)%keys), time.Now()
 		if _, err := client.Put(context.Background(), key, value); err != nil {
 			log.Fatal(err)
 		}
 		return time.Since(began)
 	}
-	for place := range clients {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{os.Args[1]}})
-		if err != nil {
-			log.Fatal(err)
-		}
-		clients[place] = client
-		put(client) // connects
-	}
+	put() // connects
 	ends := time.Now().Add(time.Duration(number(4)) * time.Millisecond)
 	var all sync.WaitGroup
-	for place, client := range clients {
+	for place := range took {
 		all.Go(func() {
 			for time.Now().Before(ends) {
-				took[place] = append(took[place], put(client))
+				took[place] = append(took[place], put())
 			}
 		})
 	}

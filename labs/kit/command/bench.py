@@ -155,11 +155,13 @@ def _told(line: str) -> None:
 
 def _interruptible(work: Coroutine[Any, Any, Benched]) -> Benched:
     """Runs it; what a contender or a runtime could not do is one line."""
+    import uvloop  # the clients share their processors with what they measure
+
     from labs.kit.command.interruptible import run_interruptible
     from labs.kit.experiment.bench.contender import ContenderFailed
     from nodes.cluster.api import RuntimeFailure
 
     try:
-        return run_interruptible(work)
+        return run_interruptible(work, uvloop.new_event_loop)
     except (ContenderFailed, RuntimeFailure) as error:
         raise LabError(str(error)) from error

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
@@ -14,7 +14,10 @@ T = TypeVar("T")
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
-def run_interruptible(work: Coroutine[Any, Any, T]) -> T:
+def run_interruptible(
+    work: Coroutine[Any, Any, T],
+    loop_factory: Callable[[], asyncio.AbstractEventLoop] | None = None,
+) -> T:
     """Runs it on a loop of its own. Raises Interrupted, once it has cleaned up, when it was
     interrupted."""
     received: list[signal.Signals] = []
@@ -33,7 +36,8 @@ def run_interruptible(work: Coroutine[Any, Any, T]) -> T:
         return await task
 
     try:
-        return asyncio.run(run())
+        with asyncio.Runner(loop_factory=loop_factory) as runner:
+            return runner.run(run())
     except asyncio.CancelledError:
         if not received:
             raise  # nobody asked for it: a bug, which must not look like Ctrl-C

@@ -383,7 +383,7 @@ def test_goals_name_what_there_is() -> None:
     """A goal about a measurement or contender that does not exist would never be seen."""
     bench = load_bench("raft")
     names = {one.name for one in bench.own(3)}
-    etcds = {"etcd", "etcd, Go client"}
+    etcds = {"etcd", "etcd, Go client", "second etcd"}
     known = {*names, *etcds, "ceiling", "ceiling direct", "ceiling stream", "pysyncobj"}
     measurements = {"start_ms", "serial_p50_ms", "serial_rate", "clients64_rate", "memory_mib"}
     measurements |= {"failover_ms", "failover_p90_ms"}
