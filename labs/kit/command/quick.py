@@ -3,6 +3,7 @@ takes longer than most answers."""
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -10,10 +11,11 @@ from collections.abc import Sequence
 from labs.kit.lab.errors import DONE
 from labs.kit.session.api_client import connect
 from labs.kit.session.folder import SessionFolder, home_folder
-from nodes.lean import without_openssl
+from labs.kit.show.output import terminal
 
 
 def main() -> None:
+    gc.freeze()  # or Python searches all that is imported for garbage as it exits
     sys.exit(run(sys.argv[1:]))
 
 
@@ -54,12 +56,8 @@ def _asked(words: Sequence[str]) -> int | None:
         return None
     if [*words] != ["status"] and words[0] not in {verb.split()[0] for verb in session.verbs}:
         return None
-    with without_openssl():
-        import http.client  # noqa: F401  # the conductor speaks no TLS
     if words[0] == "status":
-        from labs.kit.show.live import print_status
-
-        print_status(connect(folder).get("/v1/status"))
+        print(connect(folder).get("/v1/status/text", terminal())["text"], end="")
         return DONE
     from labs.kit.command.asking import ask, tell_outcome
 

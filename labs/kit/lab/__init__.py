@@ -9,12 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import field
+from typing import TYPE_CHECKING
 
 from labs.kit.lab.delays import DelaysMs
 from labs.kit.lab.look import Look, Value, Views
 from labs.kit.lab.tour import Step
-from nodes.cluster.api import ClusterSpec, NodeSpec
 from nodes.parts.fact import fact
+
+if TYPE_CHECKING:
+    from nodes.cluster.api import ClusterSpec
 
 
 @fact
@@ -144,6 +147,8 @@ class Lab:
         self, params: Mapping[str, Value] | None = None, *, nodes: int = 0, seed: int = 0
     ) -> ClusterSpec:
         """A cluster of this lab for the simulator, with the default settings but for these."""
+        from nodes.cluster.api import ClusterSpec, NodeSpec
+
         numbers = range(1, 1 + (nodes or self.nodes_default))
         ids = tuple(NodeSpec(f"n{number}", self.core) for number in numbers)
         settings = self.defaults() | dict(params or {})

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from typing import NoReturn
@@ -40,6 +39,8 @@ def end_as(main: Callable[[Sequence[str]], int]) -> NoReturn:
 
 def nearest(name: str, known: Iterable[str]) -> str:
     """A clause that helps with a mistyped name: the nearest known ones, or all of them."""
+    import difflib
+
     names = sorted(known)
     if not names:
         return "there is none"

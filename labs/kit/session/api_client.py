@@ -1,8 +1,12 @@
-"""How commands talk to the conductor: the standard library's HTTP client, which loads quickly."""
+"""How commands talk to the conductor: HTTP/1.0, where a response ends with its connection.
+
+Importing `http.client` would take longer than most commands do.
+"""
 
 from __future__ import annotations
 
 import json
+import socket
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlencode
@@ -36,31 +40,30 @@ class ConductorClient:
     def _request(
         self, method: str, target: str, body: bytes | None, timeout_s: float
     ) -> dict[str, Any]:
-        import http.client  # its forty modules are not for commands that speak to no conductor
-
-        connection = http.client.HTTPConnection("127.0.0.1", self.session.port, timeout=timeout_s)
-        headers = {"X-Lab-Token": self._token}
+        head = f"{method} {target} HTTP/1.0\r\nHost: 127.0.0.1:{self.session.port}\r\n"
+        head += f"X-Lab-Token: {self._token}\r\n"
         if body is not None:
-            headers["Content-Type"] = "application/json"
+            head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         try:
-            connection.request(method, target, body, headers)
-            response = connection.getresponse()
-            document = json.loads(response.read())
+            with socket.socket() as connection, connection.makefile("rb") as response:
+                connection.settimeout(timeout_s)
+                connection.connect(("127.0.0.1", self.session.port))
+                connection.sendall(f"{head}\r\n".encode() + (body or b""))
+                headers, _, content = response.read().partition(b"\r\n\r\n")
+            status, document = int(headers.partition(b" ")[2][:3]), json.loads(content)
         except TimeoutError:
             raise LabError(
                 f"the conductor (pid {self.session.conductor.pid}) did not respond within "
                 f"{timeout_s:g} s; see `lab doctor`, or end it with `lab down`"
             ) from None
-        except (OSError, http.client.HTTPException, ValueError):
+        except (OSError, ValueError):
             raise LabError(
                 f"the conductor (pid {self.session.conductor.pid}) cannot be reached; "
                 "it may be ending right now, see `lab doctor`"
             ) from None
-        finally:
-            connection.close()
-        if response.status != 200:
+        if status != 200:
             raise LabError(
-                str(document.get("error", f"HTTP {response.status}")),
+                str(document.get("error", f"HTTP {status}")),
                 int(document.get("status", 2)),
             )
         return dict(document)

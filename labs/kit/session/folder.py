@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import html
 import json
 import os
 import stat
@@ -214,6 +213,8 @@ class SessionFolder:
     def write_page_link(self) -> Path:
         """A private file that leads a browser to the page: as an argument of the browser's command,
         the address with its token could be seen by every user of this machine."""
+        import html
+
         address = html.escape(self.page_address())
         replace(
             self.page_link,

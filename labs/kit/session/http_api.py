@@ -29,6 +29,7 @@ class HttpApi:
         app = web.Application(middlewares=[guard(token, lambda: self.port, frozenset(FILES))])
         app.on_response_prepare.append(harden)
         app.router.add_get("/v1/status", self._status, allow_head=False)
+        app.router.add_get("/v1/status/text", self._status_text, allow_head=False)
         app.router.add_get("/v1/events", self._events, allow_head=False)
         app.router.add_get("/v1/live", self._live, allow_head=False)
         for path in FILES:
@@ -58,6 +59,13 @@ class HttpApi:
 
     async def _status(self, request: web.Request) -> web.Response:
         return web.json_response(await self._conductor.status(request.query.get("key")))
+
+    async def _status_text(self, request: web.Request) -> web.Response:
+        """Drawn here, because `lab status` would spend most of its time importing what draws."""
+        from labs.kit.show.live import status_text
+
+        terminal = dict(request.query) | {"COLUMNS": str(_number(request, "COLUMNS", 1, 100_000))}
+        return web.json_response({"text": status_text(await self._conductor.status(), terminal)})
 
     async def _events(self, request: web.Request) -> web.Response:
         after = _number(request, "after", 0, 2**53)

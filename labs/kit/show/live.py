@@ -6,6 +6,7 @@ is the same as that of the conductor.
 
 from __future__ import annotations
 
+import io
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -31,16 +32,16 @@ _EVENT_STYLES = {"fault": "red", "down": "red", "crashed": "red", "heal": "green
 _STATE_STYLES = {"up": "", "down": "red", "paused": "yellow", "silent": "magenta", "cut off": "red"}
 
 
-def draw(lab: Lab, status: Status, events: Sequence[Event], lines: int) -> Group:
-    """The whole picture; `lines` of the last events."""
+def draw(lab: Lab, status: Status, events: Sequence[Event], lines: int, typed: str = "") -> Group:
+    """The whole picture; `lines` of the last events. `typed` is how its reader types `lab`."""
     parts: list[RenderableType] = [headline(lab, status), node_table(lab, status)]
     parts += ending_lines(status)
-    parts += diagnosis_lines(status)
+    parts += diagnosis_lines(status, typed)
     parts += picture_lines(lab, status)
     parts += network_lines(status)
     told = story(status, events, lines)
     if status["faults"]:
-        parts += [Text(), fault_line(status, is_marked=len(told) > len(status["faults"]))]
+        parts += [Text(), fault_line(status, typed, is_marked=len(told) > len(status["faults"]))]
     elif told:
         parts.append(Text())
     return Group(*parts, *told)
@@ -48,6 +49,14 @@ def draw(lab: Lab, status: Status, events: Sequence[Event], lines: int) -> Group
 
 def print_status(status: Status) -> None:
     Console(highlight=False).print(draw(load_lab(status["lab"]), status, (), 0))
+
+
+def status_text(status: Status, terminal: Mapping[str, str]) -> str:
+    """What `print_status` would print there; see labs.kit.show.output.terminal."""
+    text = io.StringIO()
+    console = Console(file=text, highlight=False, _environ=terminal)
+    console.print(draw(load_lab(status["lab"]), status, (), 0, terminal.get("command", "lab")))
+    return text.getvalue()
 
 
 def headline(lab: Lab, status: Status) -> Table:
@@ -133,9 +142,9 @@ def _is_cut_off(status: Status, node: str) -> bool:
     return len(closed) == 2 * (len(status["nodes"]) - 1) > 0 and all(closed)
 
 
-def diagnosis_lines(status: Status) -> list[Text]:
+def diagnosis_lines(status: Status, typed: str) -> list[Text]:
     """Why the lab is stuck, or may get stuck, and what to do; after an empty line."""
-    sentences = [pasteable(visible(str(sentence))) for sentence in status["diagnosis"]]
+    sentences = [pasteable(visible(str(sentence)), typed) for sentence in status["diagnosis"]]
     return [Text(sentence, style="yellow") for sentence in ("", *sentences) if sentences]
 
 
@@ -194,14 +203,16 @@ def _is_of_links(kind: str) -> bool:
     return issubclass(FAULTS[kind], LinkFault)
 
 
-def fault_line(status: Status, *, is_marked: bool) -> Table:
+def fault_line(status: Status, typed: str, *, is_marked: bool) -> Table:
     """How many faults are in force, and the way out."""
     count = len(status["faults"])
     line = Table.grid(expand=True)
     line.add_column(ratio=1, no_wrap=True, style="red")
     line.add_column(justify="right", no_wrap=True)
     marked = ", marked !" if is_marked else ""
-    line.add_row(f"{counted(count, 'fault')} in force{marked}", pasteable("undo: lab fault heal"))
+    line.add_row(
+        f"{counted(count, 'fault')} in force{marked}", pasteable("undo: lab fault heal", typed)
+    )
     return line
 
 

@@ -4,6 +4,7 @@ more."""
 from __future__ import annotations
 
 import json
+import os
 import re
 import shlex
 import shutil
@@ -58,9 +59,21 @@ def command() -> str:
     return shlex.quote(from_here(typed))
 
 
-def pasteable(text: str) -> str:
-    """The text, with every `lab ...` in it as it has to be typed here."""
-    return _COMMAND.sub(lambda match: f"{match[1]}{command()} ", text)
+def terminal() -> dict[str, str]:
+    """What another process has to know to draw for our stdout: the variables that rich reads, and
+    how `lab` is typed."""
+    names = ("TERM", "COLORTERM", "NO_COLOR", "FORCE_COLOR", "TTY_COMPATIBLE")
+    return {
+        "COLUMNS": str(shutil.get_terminal_size().columns),
+        "TTY_COMPATIBLE": "1" if sys.stdout.isatty() else "",
+        **{name: os.environ[name] for name in names if name in os.environ},
+        "command": command(),
+    }
+
+
+def pasteable(text: str, typed: str = "") -> str:
+    """The text, with every `lab ...` in it as it has to be typed here, or as `typed` says."""
+    return _COMMAND.sub(lambda match: f"{match[1]}{typed or command()} ", text)
 
 
 def next_step(purpose: str, words: str) -> str:

@@ -243,6 +243,23 @@ async def test_status(running: Desk, capsys: Captured) -> None:
     assert table.count("follower") == 4
 
 
+async def test_status_is_drawn_for_the_terminal_that_asks(
+    running: Desk, capsys: Captured, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The conductor draws it, with the asker's width, colours and path to `lab`."""
+    assert await running.lab("fault", "kill", "n2") == 0
+    capsys.readouterr()
+    asker = {"COLUMNS": "66", "command": "bin/lab"}
+    monkeypatch.setattr("labs.kit.command.quick.terminal", lambda: asker)
+    assert await running.lab("status") == 0
+    plain = capsys.readouterr().out
+    assert len(plain.splitlines()[0]) == 66
+    assert "undo: bin/lab fault heal" in plain
+    asker["TTY_COMPATIBLE"] = "1"
+    assert await running.lab("status") == 0
+    assert "\x1b[31mdown" in capsys.readouterr().out
+
+
 async def test_faults(running: Desk, capsys: Captured) -> None:
     """A fault says what a role resolved to, what it did and what to look for; heal undoes it."""
     assert await running.lab("fault", "kill", "leader") == 0

@@ -19,7 +19,7 @@ from labs.kit.session.folder import Session
 from nodes.cluster.api import NodeState
 from tests.kit.conftest import Desk
 
-GETS = ("/v1/status", "/v1/events", "/v1/logs?node=n1")
+GETS = ("/v1/status", "/v1/status/text?COLUMNS=80", "/v1/events", "/v1/logs?node=n1")
 POSTS = ("/v1/fault", "/v1/operation", "/v1/down")
 
 
