@@ -31,6 +31,7 @@ PART = Part(
     watched=invariants,
     given="""
 On disk: the slot SNAPSHOT holds a pb.Snapshot; self.snapshot is the latest one.
+A large one has all its data once needs_snapshot(progress) has said yes; next_entries asks that.
 self.log.snapshot_index and snapshot_term: where it ends; self.log.discard(through_index).
 progress.snapshot, snapshot_offset, snapshot_inflight: the one being sent to a follower.
 self.incoming: what has arrived of one that is being received; collect adds a chunk.

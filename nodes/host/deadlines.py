@@ -44,8 +44,11 @@ class Deadlines(Generic[_Key]):
 
     def _look(self) -> None:
         now_s, ends_s = monotonic(), self._ends_s
-        for key in sorted((key for key in ends_s if ends_s[key] <= now_s), key=ends_s.__getitem__):
-            if ends_s.get(key, inf) <= now_s:  # unless an earlier one has dropped or moved it
-                del ends_s[key]
-                self._expire(key)
-        self._look_at(min(ends_s.values(), default=inf))
+        due = sorted((key for key in ends_s if ends_s[key] <= now_s), key=ends_s.__getitem__)
+        try:
+            for key in due:
+                if ends_s.get(key, inf) <= now_s:  # unless an earlier one has dropped or moved it
+                    del ends_s[key]
+                    self._expire(key)
+        finally:
+            self._look_at(min(ends_s.values(), default=inf))

@@ -30,6 +30,7 @@ STREAMS_MAX = 1000
 FRAME_BYTES_MAX = 16 * 1024
 HEADERS_BYTES_MAX = 16 * 1024
 WINDOW_BYTES = 4 * 1024 * 1024  # that the other end may send ahead
+BACKLOG_BYTES_MAX = 64 * 1024 * 1024  # written, and not taken by the socket
 _DEFAULT_WINDOW_BYTES = 65_535
 _READ_BYTES = 64 * 1024
 _31_BITS = 2**31 - 1
@@ -64,7 +65,7 @@ class Stream:
         self.unsent = bytearray()
         self._unread = bytearray()
         self._owed_bytes = 0  # received, and not yet given back as window
-        self._reads = True
+        self._reads = self._keeps = True
         connection.streams[number] = self
 
     def on_headers(self, headers: Headers) -> None:
@@ -88,7 +89,8 @@ class Stream:
 
     def close(self) -> None:
         if self.is_open:
-            self.is_open = self._reads = False
+            self.is_open = False
+            self.stop_reading()
             self.unsent.clear()
             del self.connection.streams[self.number]
             self.on_closed()
@@ -110,6 +112,8 @@ class Stream:
             connection.window_bytes -= size
             connection.write(frame(DATA, 0, self.number, unsent[:size]))
             del unsent[:size]
+            if len(unsent) > _READ_BYTES:
+                connection.flush()  # so that a full socket is noticed
 
     # ----------------------------------------------------------------------------------- receiving
 
@@ -117,15 +121,21 @@ class Stream:
         """The other end has to wait once it has used up its window."""
         self._reads = False
 
+    def stop_reading(self) -> None:
+        """For good: whatever else comes is dropped."""
+        self._reads = self._keeps = False
+        self._unread.clear()
+
     def resume_reading(self) -> None:
-        self._reads = self.is_open
+        self._reads = self._keeps
         self._read()
 
     def receive(self, data: bytes, counted_bytes: int, ends: bool) -> None:
         self._owed_bytes += counted_bytes
         if self.peer_ended or self._owed_bytes > WINDOW_BYTES:
             raise ProtocolError("data beyond the end of a stream, or beyond its window")
-        self._unread += data
+        if self._keeps:
+            self._unread += data
         self.peer_ended = ends
         self._read()
 
@@ -135,10 +145,10 @@ class Stream:
             compressed, size = _MESSAGE.unpack_from(unread)
             end = _MESSAGE.size + size
             if compressed:
-                self._reads = False
+                self.stop_reading()
                 self.on_bad_message(Status.UNIMPLEMENTED, "compression is not supported")
             elif size > self.message_bytes_max:
-                self._reads = False
+                self.stop_reading()
                 why = f"Received message larger than max ({size} vs. {self.message_bytes_max})"
                 self.on_bad_message(Status.RESOURCE_EXHAUSTED, why)
             elif len(unread) < end:
@@ -197,6 +207,8 @@ class Connection(asyncio.BufferedProtocol):
             data, self._unwritten = b"".join(self._unwritten), []
             if not self.transport.is_closing():
                 self.transport.write(data)
+            if self.is_congested and self.transport.get_write_buffer_size() > BACKLOG_BYTES_MAX:
+                self.transport.abort()  # It asks for more and more, and reads none of it.
 
     def write_headers(self, stream: int, fields: Iterable[tuple[str, str]], flags: int = 0) -> None:
         block = self._encoder.encode(fields, huffman=False)
@@ -307,6 +319,8 @@ class Connection(asyncio.BufferedProtocol):
         elif kind == SETTINGS and not flags & ACK:
             self._take_settings(payload)
         elif kind == PING and not flags & ACK:
+            if len(payload) != 8:
+                raise ProtocolError("a ping has 8 bytes")
             self.write(frame(PING, ACK, 0, payload))
         elif kind == RESET and stream:
             stream.close()

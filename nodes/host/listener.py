@@ -39,7 +39,7 @@ class Served(Stream):
         """Ends the call once its replies are written. Only the first status counts."""
         if not self.is_open or self._trailers:
             return
-        self.pause_reading()
+        self.stop_reading()
         self._trailers = [("grpc-status", str(status.value)), *metadata]
         if details:
             self._trailers.append(("grpc-message", quote(details[:_DETAILS_MAX], safe=" :,'()")))

@@ -52,6 +52,8 @@ class Recovery:
             self.tables = self.meta["tables"].split()
             for table in self.tables:
                 self._load_table(table)
+            # Rows before the start of each log, yet to be deleted: their number, the largest size.
+            self.discarded: dict[str, tuple[int, int]] = {}
             self.logs: Mapping[str, StoredLog] = dict(self._load_logs())
             self.commits, total = map(int, self.meta["commits"].split())
             if self.total != total:
@@ -118,6 +120,10 @@ class Recovery:
         for log, first, found in starts:
             self._check_row("log_starts", repr(log), found, log, first)
             self.total += found
+            query = "SELECT count(*), max(length(value)) FROM logs WHERE log=? AND position<?"
+            count, largest_bytes = self._database.execute(query, (log, first)).fetchone()
+            if count:
+                self.discarded[log] = count, largest_bytes or 0
             yield log, StoredLog(first, tuple(self._load_entries(log, first)))
 
     def _load_entries(self, log: str, first: int) -> Iterator[Message]:

@@ -139,7 +139,7 @@ class _UnaryCall(Served):
             )
 
     def on_message(self, message: bytes) -> None:
-        self.pause_reading()
+        self.stop_reading()
         try:
             request = self._method.request_type.FromString(message)
         except DecodeError:

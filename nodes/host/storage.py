@@ -20,7 +20,7 @@ import sqlite3
 from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from functools import cache
-from itertools import groupby
+from itertools import chain, groupby
 from pathlib import Path
 from typing import Any
 
@@ -131,7 +131,7 @@ class Storage:
         self._types = types
         self._bounds: dict[str, Bound] = {}
         self._rows: dict[str, Row] = {}
-        self._sweeps: dict[str, int] = {}  # logs with discarded rows: how many go per commit
+        self._discarded: dict[str, tuple[int, int]] = {}  # see Recovery
         self._commits = self._total = 0
         self._homes = _ALWAYS_THERE  # tables that slots are in
         self._wiped = False
@@ -227,7 +227,7 @@ class Storage:
             name: (log.first_index, log.first_index + len(log.entries))
             for name, log in found.logs.items()
         }
-        self._rows, self._total = found.rows, found.total
+        self._rows, self._total, self._discarded = found.rows, found.total, found.discarded
         self._commits, self._homes = found.commits, _ALWAYS_THERE.union(found.tables)
         self._wiped = found.meta["wiped"] == "yes"
         self.merged_through = int(found.meta["merged_through"])
@@ -254,7 +254,7 @@ class Storage:
                     total += self._write_log(effect, bounds)
                 else:  # Only the last one of a commit counts.
                     saves |= {save.slot: save for save in saves_of(effect)}
-            if self._sweeps:
+            if self._discarded:
                 self._sweep(bounds)
             total += self._write_starts(bounds)
             for slot, save in saves.items():
@@ -299,28 +299,36 @@ class Storage:
         first, following = bounds[log] = moved_bound(effect, before)
         if isinstance(effect, Append):
             return self._append(effect)
-        gone = (
-            (log, following, before[1]) if isinstance(effect, Truncate) else (log, before[0], first)
-        )
-        rows = "FROM logs WHERE log=? AND position>=? AND position<?"
-        query = f"SELECT sum(checksum), max(length(value)) {rows}"
-        total, largest_bytes = execute(query, gone).fetchone()
+        # With their number as its limit, a scan ends at the last of the rows.
         if isinstance(effect, Truncate):
-            execute(f"DELETE {rows}", gone)
-        else:
-            self._sweeps[log] = SWEEP_BYTES // max(largest_bytes or 0, 256) + 1
-        return -int(total or 0)
+            rows = "FROM logs WHERE log=? ORDER BY rowid DESC LIMIT ?"
+            last = log, before[1] - following
+            total: int = sum(found for (found,) in execute(f"SELECT checksum {rows}", last))
+            execute(f"DELETE FROM logs WHERE rowid IN (SELECT rowid {rows})", last)
+            return -total
+        if not (count := min(first, before[1]) - before[0]):
+            return 0
+        total, largest_bytes = execute(
+            "SELECT sum(checksum), max(size) FROM (SELECT checksum, length(value) AS size "
+            "FROM logs WHERE log=? AND position>=? ORDER BY rowid LIMIT ?)",
+            (log, before[0], count),
+        ).fetchone()
+        left, left_bytes = self._discarded.get(log, (0, 0))
+        self._discarded[log] = left + count, max(left_bytes, largest_bytes)
+        return -total
 
     def _sweep(self, bounds: dict[str, Bound]) -> None:
         """Deletes some rows that lie before the start of their log, and at least as many as were
         appended. All at once could take so long that the node is taken for dead."""
-        for log, rows_max in tuple(self._sweeps.items()):
+        for log in tuple(self._discarded):
+            left, largest_bytes = self._discarded.pop(log)
             first, following = bounds.get(log, EMPTY_LOG)
-            rows_max += max(0, following - max(first, self._bounds.get(log, EMPTY_LOG)[1]))
+            appended = max(0, following - max(first, self._bounds.get(log, EMPTY_LOG)[1]))
+            count = min(left, SWEEP_BYTES // max(largest_bytes, 256) + 1 + appended)
             rows = "SELECT rowid FROM logs WHERE log=? AND position<? LIMIT ?"
-            order = f"DELETE FROM logs WHERE rowid IN ({rows})"
-            if self._database.execute(order, (log, first, rows_max)).rowcount < rows_max:
-                del self._sweeps[log]
+            self._database.execute(f"DELETE FROM logs WHERE rowid IN ({rows})", (log, first, count))
+            if count < left:
+                self._discarded[log] = left - count, largest_bytes
 
     def _append(self, effect: Append) -> int:
         total, first = 0, effect.first_index
@@ -332,7 +340,8 @@ class Storage:
                 portion = values[begin : begin + INSERT_ROWS_MAX]
                 checksums = entry_checksums(effect.log, first, type_name, portion)
                 # sqlite3 binds a bytearray at once; for bytes, it first looks for an adapter.
-                cells = (effect.log, first, type_name, *map(bytearray, portion), *checksums)
+                rows = zip(map(bytearray, portion), checksums, strict=True)
+                cells = (effect.log, first, type_name, *chain.from_iterable(rows))
                 self._database.execute(_insert_entries(len(portion)), cells)
                 total, first = total + sum(checksums), first + len(portion)
         return total
@@ -391,9 +400,12 @@ class Storage:
 
 @cache
 def _insert_entries(count: int) -> str:
-    """Takes the log, the first position, the type, all values and then all checksums."""
-    rows = ",".join(f"(?1,?2+{row},?3,?{4 + row},?{4 + count + row})" for row in range(count))
-    return f"INSERT OR FAIL INTO logs (log, position, type, value, checksum) VALUES {rows}"
+    """Takes the log, the first position, the type, and then each value with its checksum."""
+    rows = ",".join(f"({row},?,?)" for row in range(count))
+    return (
+        "INSERT OR FAIL INTO logs (log, position, type, value, checksum) "
+        f"SELECT ?, ? + column1, ?, column2, column3 FROM (VALUES {rows})"
+    )
 
 
 def _means_damage(error: Exception) -> bool:

@@ -176,7 +176,7 @@ class _Responses(Stream):
 
     def on_message(self, message: bytes) -> None:
         try:
-            for frame in node_pb2.ResponseFrames.FromString(message).frames[:]:
+            for frame in node_pb2.ResponseFrames.FromString(message).frames:
                 if not frame.more and self._incoming.first is None:
                     self._end_call(frame, frame.part)
                 elif arrived := self._incoming.take(frame):

@@ -55,10 +55,14 @@ class ServedStream(Served):
 
     def on_message(self, message: bytes) -> None:
         try:
-            self._untaken += node_pb2.RequestFrames.FromString(message).frames[:]
+            frames = node_pb2.RequestFrames.FromString(message).frames
         except DecodeError as error:
             self.finish(Status.INVALID_ARGUMENT, f"what came is no frame: {error}")
             return
+        if len(frames) > CALLS_MAX:
+            self.finish(Status.INVALID_ARGUMENT, f"a batch has {CALLS_MAX} frames at most")
+            return
+        self._untaken += frames[:]
         self._take_frames()
 
     def _take_frames(self) -> bool:

@@ -104,6 +104,17 @@ async def test_sec_14_streams_and_strangers_messages_are_limited(bench: Bench) -
         assert await caller.status() is Status.UNIMPLEMENTED
 
 
+async def test_sec_14_a_stranger_that_reads_nothing_is_not_buffered(bench: Bench) -> None:
+    async with wire(bench.address) as caller:
+        caller.write(http2.SETTINGS, 0, 0, b"\0\4" + bytes(4))  # no window at all
+        caller.open(1, HEALTH_CHECK)
+        for _ in range(10):
+            caller.write(DATA, 0, 1, bytes(10_000))
+        await caller.ping()
+        [connection] = bench.server._callers
+        assert len(connection.streams[1]._unread) + len(connection.streams[1].unsent) < 100
+
+
 async def test_a_silent_caller_is_pinged_and_then_dropped(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -158,6 +169,7 @@ OFFENCES = {
     "too large": frame(HEADERS, 0, 5) + frame(CONTINUATION, 0, 5, bytes(1000)) * 17,
     "wrong stream": frame(HEADERS, END_HEADERS, 6, BLOCK),
     "follow each other": frame(HEADERS, 0, 5) + frame(DATA, 0, 1),
+    "has 8 bytes": frame(http2.PING, 0, 0, bytes(9)),
     "more padding": frame(DATA, http2.PADDED, 1, b"\5"),
     "table index": frame(HEADERS, END_HEADERS, 5, b"\xfe"),
 }

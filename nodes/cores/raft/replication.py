@@ -226,8 +226,6 @@ class Replication(Followers):
         """The leader has other entries where ours are committed: a majority forgot what it had
         promised, and Raft has no answer to that. We keep ours; silence lets the leader try again
         only with its next heartbeats."""
-        if request.prev_log_index >= self.commit_index:
-            return False
         new = next((e for e in request.entries if not self.holds(e.index, e.term)), None)
         if new is None or new.index > self.commit_index:
             return False

@@ -57,7 +57,7 @@ class Snapshots(Replication):
         self.snapshot_chunk_bytes = env.number("snapshot_chunk_bytes")
         self.snapshot = pb.Snapshot()
         self.draft: Draft | None = None
-        self.unjoined: Draft | None = None  # finished, but its snapshot has only the last part
+        self.unjoined: Draft | None = None  # finished, but `data` may be the last part alone
         # On a follower: what has arrived of a snapshot that is being sent
         self.incoming = pb.Snapshot()
         self.incoming_term = 0  # of the leader that sends it
@@ -146,6 +146,8 @@ class Snapshots(Replication):
         snapshot.data = draft.data[-1]
         self.save(SNAPSHOT, snapshot)
         self.unjoined = draft
+        if sum(map(len, draft.data)) < 4_000_000:  # A larger one waits until a follower needs it.
+            snapshot.data = b"".join(draft.data)
         self.snapshot, index = snapshot, snapshot.last_included_index
         self.note("snapshot", index=index)
         self.log.snapshot_index, self.log.snapshot_term = index, snapshot.last_included_term

@@ -144,7 +144,6 @@ def test_a_large_state_is_written_part_by_part() -> None:
         effects = bench.fire("snapshot")
     assert steps > 5
     assert bench.view.snapshot_index == 11
-    assert bench.core.needs_snapshot(Progress(0, 0, 0)), "its parts are joined for a follower"
     state = pb.SnapshotData.FromString(bench.core.snapshot.data).state
     assert (len(state.values), state.values["x"]) == (11, b"then")
     bench.restart()
@@ -154,6 +153,17 @@ def test_a_large_state_is_written_part_by_part() -> None:
         b"then",
         bytes(1000),
     )
+
+
+def test_a_very_large_snapshot_is_joined_when_a_follower_needs_it() -> None:
+    """To join it as it is finished would silence every server, for each snapshot (section 7)."""
+    bench = Bench(snapshot_threshold=5, snapshot_trailing_entries=0)
+    bench.append(*(put(index, 1, f"k{index}", bytes(1_000_000)) for index in range(1, 6)), commit=5)
+    while not bench.view.snapshot_index:
+        bench.fire("snapshot")
+    assert len(bench.core.snapshot.data) < 2_000_000
+    assert bench.core.needs_snapshot(Progress(1, 0, 0))
+    assert len(pb.SnapshotData.FromString(bench.core.snapshot.data).state.values) == 5
 
 
 def test_a_crash_between_two_parts_leaves_the_snapshot_before() -> None:
