@@ -1,7 +1,7 @@
 """gRPC's messages over HTTP/2 (RFC 9113), read and written on the event loop itself.
 
-Python's gRPC library hands each message from thread to thread, which takes several times as long as
-everything that a node does with it (guide/performance.md). So nodes write the same bytes on their
+Python's gRPC library hands each message from thread to thread, which makes a round trip eight times
+as long as the socket's own (guide/performance.md). So nodes write the same bytes on their
 own. There is no TLS, compression, push or priority. The library remains the caller of every unary
 and control call, so each lab that starts shows that the two understand each other.
 

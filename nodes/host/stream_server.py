@@ -22,7 +22,9 @@ from nodes.host.rpc import RECEIVE_BYTES_MAX, Method, Status, too_large
 from protos import node_pb2
 
 CALLS_MAX = 1000  # under way on one stream
-HELD_BYTES_MAX = 4 * RECEIVE_BYTES_MAX  # requests under way on one stream, and unsent responses
+# Of those calls. They may all end up in one commit, during which a leader sends no heartbeat.
+REQUEST_BYTES_MAX = RECEIVE_BYTES_MAX
+HELD_BYTES_MAX = 4 * RECEIVE_BYTES_MAX  # together with the responses that are not sent yet
 NO_METHOD = Status.UNIMPLEMENTED, "Method not found!"
 NO_REQUEST = Status.INTERNAL, "the request is not a valid message"
 
@@ -72,6 +74,7 @@ class ServedStream(Served):
             while frames:
                 if (
                     len(self._calls) + outgoing.count >= CALLS_MAX
+                    or self._held_bytes >= REQUEST_BYTES_MAX
                     or self._held_bytes + outgoing.waiting_bytes >= HELD_BYTES_MAX
                 ):
                     self.pause_reading()

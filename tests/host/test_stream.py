@@ -28,7 +28,7 @@ from nodes.host.rpc import (
 )
 from nodes.host.server import Services
 from nodes.host.stream_client import StreamCarrier
-from nodes.host.stream_server import CALLS_MAX, HELD_BYTES_MAX
+from nodes.host.stream_server import CALLS_MAX, HELD_BYTES_MAX, REQUEST_BYTES_MAX
 from nodes.host.unary_client import CHANNEL_OPTIONS
 from protos import node_pb2
 from tests.support import ping_pb2 as pb
@@ -423,6 +423,21 @@ async def test_one_stream_cannot_make_the_node_hold_more_than_its_share(bench: B
     await bench.desk.until(lambda: bench.desk.accepted == CALLS_MAX + 201)
     for number in tuple(bench.desk.waiting):
         bench.desk.answer(number)
+    await asyncio.gather(*calls)
+
+
+async def test_large_requests_are_taken_up_a_few_at_a_time(bench: Bench) -> None:
+    """So no commit grows with the number of clients."""
+    carrier = bench.carrier()
+    calls = [ask(carrier, "x" * (REQUEST_BYTES_MAX // 2), 60_000) for _ in range(3)]
+    await bench.desk.until(lambda: bench.desk.accepted >= 2)
+    [connection] = bench.server._callers
+    await bench.desk.until(lambda: not connection.streams[1]._reads)
+    assert bench.desk.accepted == 2
+    bench.desk.answer(1, "")
+    await bench.desk.until_accepted(3)
+    for number in (2, 3):
+        bench.desk.answer(number, "")
     await asyncio.gather(*calls)
 
 
