@@ -35,6 +35,7 @@ def run_interruptible(
             loop.add_signal_handler(number, interrupt, number)
         return await task
 
+    handlers = {number: signal.getsignal(number) for number in SIGNALS}
     try:
         with asyncio.Runner(loop_factory=loop_factory) as runner:
             return runner.run(run())
@@ -43,6 +44,9 @@ def run_interruptible(
             raise  # nobody asked for it: a bug, which must not look like Ctrl-C
         by = received[0].name
         raise Interrupted(f"interrupted by {by}; everything that it started has ended") from None
+    finally:
+        for number, handler in handlers.items():  # uvloop leaves its own, which do nothing
+            signal.signal(number, handler)
 
 
 @contextmanager
