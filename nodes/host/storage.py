@@ -315,7 +315,7 @@ class Storage:
         ).fetchone()
         left, left_bytes = self._discarded.get(log, (0, 0))
         self._discarded[log] = left + count, max(left_bytes, largest_bytes)
-        return -total
+        return -int(total)
 
     def _sweep(self, bounds: dict[str, Bound]) -> None:
         """Deletes some rows that lie before the start of their log, and at least as many as were
