@@ -331,6 +331,7 @@ mixed_versions.asks(
 async def stale_writer(trial: Trial) -> None:
     """A program is paused, and applies an old change late. Is the newer one lost?"""
     client = FallaciesClient(trial.cluster)
+    await client.lookup(ask=Ask("n1"))  # Connects: a paused node takes no new connection.
     await trial.inject(kinds.Pause(("n1",)))
     # It is on its way; whoever asked for it gives up.
     await client.publish(1, "old", ask=Ask("n1", timeout_ms=300))

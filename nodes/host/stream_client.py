@@ -22,7 +22,7 @@ from nodes.host.rpc import CARRY_PATH, RECEIVE_BYTES_MAX, CallBroken, Method, St
 from protos import node_pb2
 
 CONNECT_S_MAX = 3.0  # on a busy machine or a slow link
-BACKOFF_S = 0.05  # after an attempt to connect has failed, calls fail at once for so long
+BACKOFF_S = 0.01  # after an attempt to connect has failed, calls fail at once for so long
 
 
 class StreamCarrier:
