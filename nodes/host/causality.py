@@ -50,9 +50,7 @@ class Causality:
         self, message: str, source: NodeId, rpc: str, what: MessageType, lamport: int
     ) -> None:
         """`lamport` is the time that the message carried."""
-        if lamport > self._lamport:
-            self._lamport = max(self._lamport, min(lamport, LAMPORT_MAX))
-        self._lamport += 1
+        self._lamport = max(self._lamport, min(lamport, LAMPORT_MAX)) + 1
         self._recorder.record(
             self._lamport, (timeline.RECEIVED, "from", source, rpc, what), message
         )

@@ -12,7 +12,7 @@ def checksum(*columns: str | int | bytes) -> int:
 
 
 def entry_checksums(log: str, first: int, type_name: str, values: list[bytes]) -> list[int]:
-    """`checksum(log, position, type_name, value)` of entries in a row, at a third of the price."""
+    """`checksum(log, position, type_name, value)` of each of these consecutive entries."""
     form = _entry_form(log, type_name)
     return [
         crc32(value, crc32(form % (len(str(position)), position, len(value))))

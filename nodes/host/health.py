@@ -1,6 +1,6 @@
 """`python -m nodes.host.health [HOST:PORT]`: does a node serve? Asks gRPC's health service once.
 
-Containers are asked every few seconds, and importing gRPC for it costs more than a node at rest
+Containers are asked every few seconds, and importing gRPC or http2.py costs more than an idle node
 does. So this speaks the little HTTP/2 that one call without compression needs (RFC 9113, 7541).
 
 Exit status: 0 it serves, 1 it does not.

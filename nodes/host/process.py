@@ -222,8 +222,7 @@ class Host:
 
     def _deliver(self, event: Event) -> None:
         self._inbox.append(event)
-        if not self._busy:
-            self._wake()
+        self._wake()
 
     def _wake(self) -> None:
         if self._busy:

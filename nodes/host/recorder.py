@@ -134,7 +134,7 @@ class Recorder:
                 self.recorded -= len(lines)
 
     def _lines(self, count: int) -> list[str]:
-        # By hand: an encoder costs five times as much, and a busy node writes two lines per write.
+        # By hand: an encoder is slower, and a busy node writes two lines per write.
         lines, take, node, began_ms = [], self._queue.popleft, self._quoted_node, self._began_ms
         for _ in range(count):
             seq, lamport, time_s, kind, content = take()

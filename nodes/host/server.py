@@ -38,7 +38,9 @@ class Services:
         self._known = frozenset({*host.core.env.peers, CLIENT})
         self._methods = {method.path: method for method in methods}
         self._controls = {method.path: method for method in control_methods().values()}
-        self._names = sorted({path.split("/")[1] for path in self._methods | self._controls})
+        self._names = sorted(
+            {method.service for method in (self._methods | self._controls).values()}
+        )
 
     def route(self, connection: Connection, number: int, headers: Headers) -> Served:
         """Raises CallBroken to refuse the call."""

@@ -22,7 +22,7 @@ from nodes.host.rpc import RECEIVE_BYTES_MAX, Method, Status, too_large
 from protos import node_pb2
 
 CALLS_MAX = 1000  # under way on one stream
-# Of those calls. They may all end up in one commit, during which a leader sends no heartbeat.
+# All open requests may end up in one commit, during which a leader sends no heartbeat.
 REQUEST_BYTES_MAX = RECEIVE_BYTES_MAX
 HELD_BYTES_MAX = 4 * RECEIVE_BYTES_MAX  # together with the responses that are not sent yet
 NO_METHOD = Status.UNIMPLEMENTED, "Method not found!"
@@ -59,7 +59,7 @@ class ServedStream(Served):
         try:
             frames = node_pb2.RequestFrames.FromString(message).frames
         except DecodeError as error:
-            self.finish(Status.INVALID_ARGUMENT, f"what came is no frame: {error}")
+            self.finish(Status.INVALID_ARGUMENT, f"not a valid batch of frames: {error}")
             return
         if len(frames) > CALLS_MAX:
             self.finish(Status.INVALID_ARGUMENT, f"a batch has {CALLS_MAX} frames at most")
@@ -126,8 +126,7 @@ class ServedStream(Served):
         caller, size_bytes = self._calls.pop(call)
         self._held_bytes -= size_bytes
         self._deadlines.drop(call)
-        if not self._will_write:
-            self._write_soon()
+        self._write_soon()
         return caller
 
     # ----------------------------------------------------------------------------------- responses

@@ -367,7 +367,7 @@ async def test_sec_15_strangers_open_no_stream(
     [
         ([echo_frame(1), echo_frame(1)], "call 1 is under way already"),
         ([echo_frame(1, more=True), echo_frame(2, more=True)], "calls 1 and 2 both come in parts"),
-        ([b"\xff\xff\xff"], "what came is no frame"),
+        ([b"\xff\xff\xff"], "not a valid batch of frames"),
         ([b"\n\0" * (CALLS_MAX + 1)], "1000 frames at most"),
     ],
     ids=["number", "parts", "garbage", "batch"],
